@@ -9,7 +9,7 @@ mod odf;
 mod order;
 mod package;
 mod part;
-mod runs;
+pub(super) mod runs;
 mod sheet;
 mod slide;
 pub(super) mod visible;

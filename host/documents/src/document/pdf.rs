@@ -26,6 +26,7 @@ use pdfrum_object::Dict;
 use pdfrum_page::{BuildContext, PageObject};
 use pdfrum_parser::{Document, LoadError, LoadOptions};
 use pdfrum_text::ExtractOptions;
+use phrase::Phrase;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tags::Tags;
 
@@ -62,6 +63,13 @@ pub(super) fn read(bytes: Vec<u8>, outline: &mut Outline) -> Result<()> {
     if let Some(numbers) = numbers(&pages, |page| page.lacks_note) {
         outline.lose(format!(
             "a stamp or a note on page {numbers} is left out; print it into a new PDF"
+        ));
+    }
+    if let Some(numbers) = numbers(&pages, |page| {
+        page.is_whole && page.phrases.iter().any(Phrase::has_unknown_sign)
+    }) {
+        outline.lose(format!(
+            "a sign beside a number or a unit on page {numbers} is unknown; use the original file"
         ));
     }
     if pdf

@@ -190,7 +190,7 @@ fn sign(font: &str, code: u32) -> Option<char> {
     })
 }
 
-fn symbol(code: u32) -> char {
+pub(in crate::document) fn symbol(code: u32) -> char {
     let own = char::from_u32(code.checked_sub(PRIVATE).unwrap_or(code)).unwrap_or_default();
     match SYMBOL[0]
         .chars()

@@ -144,6 +144,8 @@ impl Block<'_> {
                     .get(length - 1)
                     .is_some_and(|row| is_numbering(row) && self.has_name(row)),
         );
+        let labels = self.section_labels(rows, length);
+        length -= usize::from(!labels.is_empty());
         let (header, body) = rows.split_at(length);
         let unit = self.unit(header);
         let header = header.split_at(length - usize::from(unit.is_some())).0;
@@ -193,7 +195,7 @@ impl Block<'_> {
             {
                 cells.push(Vec::new());
             }
-            cells.push(self.cells(lines, &columns));
+            cells.push(self.cells(lines, &columns, &labels));
             above = lines.last();
         }
         let mut grid = Grid::new(cells, columns.0, &rows.concat());
@@ -249,7 +251,7 @@ impl Block<'_> {
             && !self.is_ruled(&[above.clone(), line.clone()])
     }
 
-    fn cells(&self, lines: &[Row<'_>], columns: &Columns) -> Vec<Cell> {
+    fn cells(&self, lines: &[Row<'_>], columns: &Columns, labels: &[usize]) -> Vec<Cell> {
         let parts = Vec::from_iter(
             lines
                 .iter()
@@ -258,7 +260,9 @@ impl Block<'_> {
         );
         let mut cells = vec![Row::new(); columns.0.len()];
         for part in &parts {
-            let column = if self.has_name(&[part]) && columns.covered(part.extent()).contains(&0) {
+            let column = if labels.contains(&part.id)
+                || self.has_name(&[part]) && columns.covered(part.extent()).contains(&0)
+            {
                 0
             } else {
                 columns.nearest(part.extent())

@@ -13,11 +13,12 @@ const SENTENCE_BYTES_MIN: usize = 24;
 
 pub(super) fn find<'a>(
     free: &[&'a Phrase],
+    drawing: &Drawing,
     is_heading: impl Fn(&[&Phrase]) -> bool,
 ) -> Vec<Vec<Row<'a>>> {
     let strips = |row: &Row<'a>| {
         Vec::from_iter(
-            row.chunk_by(|a, b| are_neighbours(a, b, free))
+            row.chunk_by(|a, b| are_neighbours(a, b, free, drawing))
                 .map(<[_]>::to_vec),
         )
     };
@@ -81,7 +82,7 @@ fn grown<'a>(
 }
 
 /// The cells of a row are usually drawn in turn, unlike the columns of an article. Amounts may be drawn column by column.
-fn are_neighbours(left: &Phrase, right: &Phrase, all: &[&Phrase]) -> bool {
+fn are_neighbours(left: &Phrase, right: &Phrase, all: &[&Phrase], drawing: &Drawing) -> bool {
     let place = |id| all.partition_point(|phrase| phrase.id < id);
     let wraps = |drawn: &[&Phrase]| {
         drawn.len() <= WRAPPED_MAX
@@ -89,18 +90,33 @@ fn are_neighbours(left: &Phrase, right: &Phrase, all: &[&Phrase]) -> bool {
                 .iter()
                 .all(|phrase| phrase.area.x1 > left.area.x0 && phrase.area.x0 < right.area.x1)
     };
-    let mut line = all
+    let line = all
         .iter()
         .skip(place(right.id))
         .take_while(|phrase| phrase.line == right.line);
+    let is_level = (left.area.y1 - right.area.y1).abs() < 1.0;
+    let whole = Row::from_iter(line.copied());
+    // The rules of a table in a sidebar end before the text beside it.
+    let is_aside = || {
+        whole.len() > 1
+            && drawing
+                .rule_below(bounds(&whole))
+                .is_some_and(|rule| !rule.reaches(left.area.x1))
+            && (!is_level
+                || left.area.height() > right.area.height() * 1.15
+                || drawing.rule_below(left.area).is_some())
+    };
     left.line == right.line
         || all
             .get(place(left.id)..place(right.id))
             .is_some_and(|drawn| {
                 wraps(drawn) && (drawn.len() == 1 || left.words.len().min(right.words.len()) < 6)
             })
-        || ((left.area.y1 - right.area.y1).abs() < 1.0 || line.clone().count() > 1)
-            && line.all(|phrase| phrase.is_amount() || phrase.kind == Kind::Blank)
+        || (is_level || whole.len() > 1)
+            && whole
+                .iter()
+                .all(|phrase| phrase.is_amount() || phrase.kind == Kind::Blank)
+            && !is_aside()
 }
 
 pub(super) fn has_amounts(row: &[&Phrase]) -> bool {

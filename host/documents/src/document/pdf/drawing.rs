@@ -29,6 +29,7 @@ pub(super) struct Style {
     /// Whether the file tags the text as part of a table's header.
     pub(super) is_declared: bool,
     pub(super) is_wingdings: bool,
+    pub(super) is_symbol: bool,
 }
 
 /// A horizontal or a vertical line.
@@ -108,6 +109,9 @@ impl Drawing {
                         .content_id()
                         .is_some_and(|id| headers.contains(&id)),
                     is_wingdings: name.trim_end_matches("-regular").ends_with("wingdings"),
+                    is_symbol: name
+                        .split(['+', ',', '-'])
+                        .any(|part| matches!(part, "symbol" | "symbolmt")),
                 };
             }
             self.styles.push(style);
@@ -123,12 +127,23 @@ impl Drawing {
     fn add_path(&mut self, content: &Content<PathObject>, view: Affine) {
         let Content { object, state, .. } = content;
         let path = view * object.matrix * &object.path;
+        // The lines of a cropped drawing can run unseen through the whole page.
+        let clip = state
+            .clip
+            .bounds()
+            .map(|clip| view.transform_rect_bbox(clip).inflate(NEAR, NEAR));
+        let shown = |area: Rect| {
+            clip.map_or(Some(area), |clip| {
+                clip.overlaps(area).then(|| clip.intersect(area))
+            })
+        };
         let parts = path
             .elements()
             .chunk_by(|_, next| !matches!(next, PathEl::MoveTo(_)));
         for part in parts.filter(|part| matches!(part, [PathEl::MoveTo(_), _, ..])) {
             let area = part.bounding_box();
             let is_thin = area.width().min(area.height()) <= NEAR;
+            let Some(area) = shown(area) else { continue };
             let paint = match (object.stroke, object.fill_rule) {
                 (false, FillRule::None) => continue,
                 (true, _) => colour(&state.stroke),
@@ -148,8 +163,9 @@ impl Drawing {
             for segment in BezPath::from_vec(part.to_vec()).segments() {
                 if object.stroke
                     && let PathSeg::Line(line) = segment
+                    && let Some(area) = shown(line.bounding_box())
                 {
-                    self.add_rule(line.bounding_box());
+                    self.add_rule(area);
                 }
             }
         }

@@ -5,6 +5,7 @@ use super::grid::Grid;
 use super::phrase::{Phrase, bounds, gap, overlap, rows};
 use super::{aligned, blocks, ruled};
 use crate::outline::Outline;
+use pdfrum_common::kurbo::Rect;
 use std::collections::{BTreeMap, BTreeSet};
 
 const HEADING_BYTES_MAX: usize = 200;
@@ -64,7 +65,7 @@ pub(super) fn arrange(pages: &[Page], outline: &mut Outline) {
         let margins = page.margins(neighbour.unwrap_or(&Page::default()));
         free.retain(|phrase| !margins.contains(&phrase.id));
         let frames = Vec::from_iter(grids.iter().map(|grid| grid.area));
-        for block in blocks::find(&free, is_heading)
+        for block in blocks::find(&free, &page.drawing, is_heading)
             .into_iter()
             .flat_map(|block| blocks::beside(block, &page.drawing))
         {
@@ -201,41 +202,96 @@ impl Page {
     fn write(&self, grids: &mut [Grid], usual: u8, outline: &mut Outline) {
         let mut taken =
             BTreeSet::from_iter(grids.iter().flat_map(|grid| grid.phrases.iter().copied()));
-        let mut placed = Vec::from_iter(
-            grids
-                .iter_mut()
-                .map(|grid| (self.entitle(grid, &mut taken, usual), grid.table())),
-        );
-        placed.sort_by_key(|(place, _)| *place);
+        let mut parts = Vec::from_iter(grids.iter_mut().map(|grid| {
+            (
+                self.entitle(grid, &mut taken, usual),
+                grid.area,
+                Part::Table(grid),
+            )
+        }));
         let free = Vec::from_iter(
             self.phrases
                 .iter()
                 .filter(|phrase| !taken.contains(&phrase.id)),
         );
-        let mut rest = free.as_slice();
-        for (place, table) in placed {
-            let before;
-            (before, rest) = rest.split_at(rest.partition_point(|phrase| phrase.id <= place));
-            write_text(before, usual, outline);
-            outline.table(table);
+        let places = Vec::from_iter(parts.iter().map(|(place, ..)| *place));
+        let texts = free.chunk_by(|a, b| !places.iter().any(|place| (a.id..b.id).contains(place)));
+        parts.splice(..0, texts.flat_map(|text| paragraphs(text, usual)));
+        let headings = parts
+            .iter()
+            .filter(|(.., part)| matches!(part, Part::Heading(..)));
+        let headings = Vec::from_iter(headings.map(|(place, area, _)| (*place, *area)));
+        parts.sort_by_cached_key(|(place, area, part)| {
+            let heading = own_heading(part, *place, *area, &headings);
+            (heading, Some(*place) < heading, *place)
+        });
+        for (.., part) in parts {
+            match part {
+                Part::Heading(size, title) => outline.heading(u8::MAX - size, &title, &title),
+                Part::Text(text) => outline.text(&text),
+                Part::Table(grid) => outline.table(grid.table()),
+            }
         }
-        write_text(rest, usual, outline);
         for note in &self.notes {
             outline.text(&(note.replace('\r', "\n") + "\n"));
         }
     }
 }
 
-fn write_text(phrases: &[&Phrase], usual: u8, outline: &mut Outline) {
+enum Part<'a> {
+    Heading(u8, String),
+    Text(String),
+    Table(&'a Grid),
+}
+
+/// The heading that was drawn last holds, unless it stands below the area, or another one stands in between.
+fn own_heading(
+    part: &Part<'_>,
+    place: usize,
+    area: Rect,
+    headings: &[(usize, Rect)],
+) -> Option<usize> {
+    let shares_column = |other: &Rect| overlap((other.x0, other.x1), (area.x0, area.x1)) > 0.0;
+    let drawn = headings
+        .iter()
+        .rfind(|(id, _)| *id <= place)
+        .filter(|(_, own)| own.y0 < area.y1 || !shares_column(own));
+    let above = headings
+        .iter()
+        .filter(|(_, own)| own.center().y < area.y0 && shares_column(own));
+    let nearest = match part {
+        Part::Heading(..) => return Some(place),
+        // Unlike a text, a table with a heading close above it does not go on from another column.
+        Part::Table(_)
+            if above
+                .clone()
+                .any(|(_, own)| area.y0 - own.y1 < own.height() * 4.0) =>
+        {
+            above.chain(drawn.filter(|(_, own)| own.y1 < area.y0))
+        }
+        _ => above.chain(drawn),
+    };
+    nearest
+        .max_by(|a, b| a.1.y1.total_cmp(&b.1.y1))
+        .map(|(id, _)| *id)
+}
+
+/// The runs of lines that stand close together, each with the id of its first phrase and its area.
+fn paragraphs<'a>(phrases: &[&Phrase], usual: u8) -> Vec<(usize, Rect, Part<'a>)> {
     let lines = Vec::from_iter(phrases.chunk_by(|a, b| a.line == b.line));
-    for run in lines.chunk_by(|a, b| large(a, usual) == large(b, usual)) {
+    let runs = lines.chunk_by(|a, b| large(a, usual) == large(b, usual) && gap(a, b) < 2.0);
+    let parts = runs.filter_map(|run| {
         let text = |gap| String::from_iter(run.iter().map(|line| joined(line, gap) + "\n"));
         let title = text(" ");
-        let is_title =
-            title.len() <= HEADING_BYTES_MAX && title.matches(char::is_alphabetic).count() > 1;
-        match run.first().and_then(|line| large(line, usual)) {
-            Some(size) if is_title => outline.heading(u8::MAX - size, &title, &title),
-            _ => outline.text(&text(" | ")),
-        }
-    }
+        let is_title = run.len() <= TITLE_LINES_MAX
+            && title.len() <= HEADING_BYTES_MAX
+            && title.matches(char::is_alphabetic).count() > 1;
+        let first = run.first()?;
+        let part = match large(first, usual) {
+            Some(size) if is_title => Part::Heading(size, title),
+            _ => Part::Text(text(" | ")),
+        };
+        Some((first.first()?.id, bounds(&run.concat()), part))
+    });
+    parts.collect()
 }

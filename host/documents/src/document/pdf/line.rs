@@ -3,6 +3,7 @@
 use super::drawing::Drawing;
 use super::glyphs::{in_visible_order, is_upright, printed_once, size};
 use super::phrase::{Extent, Phrase, mended, union};
+use crate::document::office::runs::symbol;
 use crate::table::kind;
 use pdfrum_common::kurbo::{Affine, Rect};
 use pdfrum_text::{CharBox, CharType};
@@ -181,6 +182,7 @@ pub(super) fn phrases(chars: &[CharBox], drawing: &Drawing) -> Vec<Phrase> {
         {
             mark
         }
+        (_, Some('\u{f020}'..='\u{f0ff}')) if drawing.style(c).is_symbol => symbol(c.unicode),
         (CharType::NotUnicode, _) if !trusts_codes => char::REPLACEMENT_CHARACTER,
         (_, Some(own))
             if own.is_whitespace()

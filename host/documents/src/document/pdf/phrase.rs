@@ -34,6 +34,24 @@ impl Phrase {
         self.kind == Kind::Amount && !self.text.ends_with(',')
     }
 
+    /// Whether an unknown character may be a minus or a part of a unit. One that begins a longer text is a bullet.
+    pub(super) fn has_unknown_sign(&self) -> bool {
+        let parts = Vec::from_iter(self.text.split(char::REPLACEMENT_CHARACTER));
+        let is_unit =
+            |letters: Option<&str>| letters.is_some_and(|unit| (1..=3).contains(&unit.len()));
+        let is_border = |c: char| !c.is_alphabetic();
+        parts.array_windows().any(|[before, after]| {
+            let is_bullet = before.is_empty() && after.starts_with(' ') && self.words.len() > 3;
+            !is_bullet
+                && (before.trim_end().ends_with(char::is_numeric)
+                    || after
+                        .trim_start_matches([' ', '.'])
+                        .starts_with(char::is_numeric)
+                    || is_unit(before.rsplit(is_border).next())
+                    || is_unit(after.split(is_border).next()))
+        })
+    }
+
     /// The phrase in parts, which end at the spaces that `is_border` accepts.
     pub(super) fn divided(&self, is_border: impl Fn(Extent, Extent) -> bool) -> Vec<Self> {
         let words = Vec::from_iter(self.words.iter().copied().zip(self.text.split(' ')));

@@ -257,3 +257,98 @@ fn the_columns_of_an_article_are_no_table() {
         table(50, 715, "Journal|||Spring") + &table(50, 700, &left) + &table(320, 700, &right);
     shows(&[("article.pdf", pdf(&[&page]), &[left.trim_end()])]);
 }
+
+fn heading(x: usize, y: usize, text: &str) -> String {
+    at(x, y, text).replace("11 Tf", "16 Tf")
+}
+
+#[test]
+fn the_cropped_lines_of_a_drawing_join_no_tables() {
+    let framed = |top, rows| {
+        let cells =
+            (0..6).map(|n| format!("{} {} 90 15 re S ", 45 + n % 2 * 90, top - 4 - n / 2 * 15));
+        String::from_iter(cells) + &table(50, top, rows)
+    };
+    let page = table(50, 760, "Front|Side")
+        + &framed(700, "Motor|Weight\nSmall|150\nLarge|220")
+        + &framed(500, "Model|Length\nShort|28\nLong|34")
+        + "q 300 550 99 99 re W n 200 400 300 390 re S Q";
+    shows(&[(
+        "cropped.pdf",
+        pdf(&[&page]),
+        &[
+            "Front | Side\n| Motor | Weight |\n| Small | 150 |",
+            "]\n| Model | Length |\n| Short | 28 |",
+        ],
+    )]);
+}
+
+#[test]
+fn a_table_stands_under_its_own_heading_in_any_order_of_drawing() {
+    let main = table(
+        50,
+        700,
+        "Module|Power|Current\nSmall|180|7.9\nLarge|200|8.1",
+    );
+    let sidebar = heading(380, 738, "Dusk")
+        + &table(380, 718, "Light|Loss\n800|20\n600|40\n400|60")
+        + &String::from_iter([714, 699, 684, 669].map(|y| rule((375, y), (540, y))));
+    let early = heading(50, 770, "Limits")
+        + &heading(50, 600, "Prices")
+        + &at(50, 750, "Never exceed them.")
+        + &main
+        + &at(50, 580, "Ask us.");
+    shows(&[
+        (
+            "sidebar.pdf",
+            pdf(&[&(sidebar + &main + &heading(50, 720, "Noon"))]),
+            &[
+                "Dusk]\nDusk\n| Light | Loss |\n| 800 | 20 |",
+                "Noon]\nNoon\n| Module | Power | Current |\n| Small | 180 | 7.9 |\n",
+            ],
+        ),
+        (
+            "early.pdf",
+            pdf(&[&early]),
+            &[
+                "1, Limits]\nLimits\nNever exceed them.\n| Module |",
+                "1, Prices]\nPrices\nAsk us.",
+            ],
+        ),
+    ]);
+}
+
+#[test]
+fn the_label_of_the_first_section_names_no_column() {
+    let rows = "Town|2021|2022|2023\n||Thousands\nAden|15|25|35\nBern|45|55|65\n||Percent\nAden|1.5|2.5|3.5";
+    shows(&[(
+        "sections.pdf",
+        pdf(&[&table(50, 700, rows)]),
+        &[
+            "| Town | 2021 | 2022 | 2023 |\n| Thousands |",
+            "\n| Percent |",
+        ],
+    )]);
+}
+
+#[test]
+fn a_sign_is_read_or_named_as_unknown() {
+    let map = "begincmap 1 begincodespacerange <00> <ff> endcodespacerange 2 beginbfchar <2d> <f02d> <6d> <f06d> endbfchar endcmap";
+    let file = |font, text| {
+        let font = format!("/Subtype/Type1/BaseFont/{font}/ToUnicode 4 0 R");
+        pdf_with(&[&at(50, 700, text)], &font, "", map)
+    };
+    shows(&[
+        ("symbol.pdf", file("Symbol", "-40 m"), &["-40 μ"]),
+        (
+            "minus.pdf",
+            file("Helvetica", "-40"),
+            &["\"minus.pdf\": a sign beside a number"],
+        ),
+        (
+            "unit.pdf",
+            file("Helvetica", "Current in mA"),
+            &["\"unit.pdf\": a sign beside a number"],
+        ),
+    ]);
+}

@@ -1,6 +1,6 @@
 //! Tells the titles, the header and the unit at the top of a table from its data.
 
-use super::{Block, is_marked, is_remark};
+use super::{Block, Columns, is_marked, is_remark};
 use crate::document::pdf::phrase::{Phrase, Row, gap};
 use crate::table::Kind;
 
@@ -125,6 +125,34 @@ impl Block<'_> {
             _ if is_bold => (marked, true),
             _ => (0, false),
         }
+    }
+
+    /// The ids of the labels that stand among the amounts, if the first of them passed for the last line of the header.
+    pub(super) fn section_labels(&self, rows: &[Row<'_>], header: usize) -> Vec<usize> {
+        let ([_, .., last], body) = rows.split_at(header) else {
+            return Vec::new();
+        };
+        let [first] = last.as_slice() else {
+            return Vec::new();
+        };
+        let mut labels = Vec::from_iter(body.array_windows().filter_map(|[row, next]| {
+            let [label] = row.as_slice() else { return None };
+            let shifts = [
+                label.area.center().x - first.area.center().x,
+                label.area.x0 - first.area.x0,
+            ];
+            (shifts.iter().any(|shift| shift.abs() < first.area.height())
+                && !self.has_name(row)
+                && !self.is_data(row)
+                && self.is_data(next))
+            .then_some(label.id)
+        }));
+        let columns = Columns::of(body);
+        if labels.is_empty() || !columns.has_amounts(columns.nearest(first.extent()), body) {
+            return Vec::new();
+        }
+        labels.push(first.id);
+        labels
     }
 
     /// The last line of a header, if it is a unit such as `(In millions)` that belongs to no single name.
