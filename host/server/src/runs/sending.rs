@@ -72,7 +72,7 @@ impl Sending {
             Some("whole") => true,
             Some(_) => return Err(malformed("the header Manes-History can only be `whole`")),
         };
-        if is_whole && chat.id.is_none() {
+        if is_whole {
             // In a whole conversation, the number of a message serves as its id.
             chat.id = Some(format!("message-{}", chat.number()));
         }
