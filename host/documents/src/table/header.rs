@@ -232,20 +232,30 @@ pub(super) fn length(lines: &[Line]) -> usize {
             && row.data.0.len() > 2
             && !line.is_declared()
             && below.first().is_some_and(|next| next.start() == Some(0));
-        let is_data = line.count(Kind::Amount) > 0 && !row.is_header();
+        let is_long = line
+            .filled()
+            .map(|(_, cell)| cell.text.len())
+            .sum::<usize>()
+            > 2 * NAME_BYTES_MAX;
+        let has_sentence = !line.is_label()
+            && line
+                .values()
+                .any(|text| text.len() > NAME_BYTES_MAX / 2 && text.ends_with('.'));
+        let is_data = (line.count(Kind::Amount) > 0 || has_sentence) && !row.is_header();
         if below.is_empty()
             || !row.continues(above)
             || count == 0
                 && (is_title
                     || is_pair
                     || line.is_fields()
-                    || line.is_label() && row.has_rival()
+                    || line.is_label() && (is_long || row.has_rival())
                     || is_data)
         {
             break;
         }
         has_evidence |= row.is_header() || count > 0 && row.lacks_own_name();
-        let is_only_label = count == 0 && line.is_label() && row.data.0.len() > 2;
+        let is_only_label =
+            line.is_label() && above.iter().all(Line::is_label) && row.data.0.len() > 2;
         if has_evidence
             && !is_only_label
             && (line.is_declared() || row.is_named_by(lines.split_at(count + 1).0))

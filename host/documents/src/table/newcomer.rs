@@ -142,7 +142,10 @@ impl Newcomer<'_> {
     fn is_certain(&self) -> bool {
         let has_foreign = self.foreign().count() > 1;
         let by_emphasis = self.candidate.stands_out
-            && (self.has_gap || self.is_complete() && (self.is_set_off || has_foreign));
+            && (self.has_gap
+                || self.is_complete()
+                    && (self.is_set_off
+                        || has_foreign && self.known.0.values().any(|cells| cells.len() > 1)));
         let by_place = self.is_varied()
             && (self.has_gap || self.is_set_off && has_foreign && !self.lacks_mark());
         let is_no_data = self.candidate.values == 0 || self.candidate.has_names();

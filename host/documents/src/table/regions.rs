@@ -2,6 +2,7 @@
 
 use super::cell::{Cell, Kind};
 use super::line::{Columns, Line};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The parts of a grid in the order of reading, without their empty rows and columns.
@@ -64,7 +65,7 @@ fn border(lines: &[Line], column: usize) -> Option<Range<usize>> {
         })
 }
 
-/// Whether each side is a table with names for its rows, and the two do not share their rows.
+/// Whether each side is a table with names for its rows.
 fn are_apart(lines: &[Line], column: usize) -> bool {
     if lines.iter().all(|line| line.text(column).is_empty()) {
         return false;
@@ -87,7 +88,12 @@ fn are_apart(lines: &[Line], column: usize) -> bool {
                 .filled()
                 .filter(|(place, _)| (*place < column) == is_left);
             (
-                cells.clone().count(),
+                cells
+                    .clone()
+                    .filter(|(place, cell)| {
+                        cell.kind == Kind::Amount || line.text(place + 1) != &*cell.text
+                    })
+                    .count(),
                 cells.any(|(_, cell)| cell.kind == Kind::Amount),
             )
         })
@@ -99,6 +105,12 @@ fn are_apart(lines: &[Line], column: usize) -> bool {
     let amounts = figures.cells(column).iter().filter(|cell| {
         matches!(cell.kind, Kind::Amount | Kind::Blank) || cell.text.chars().count() == 1
     });
+    let words = figures
+        .cells(column)
+        .iter()
+        .filter(|cell| cell.kind == Kind::Words);
+    let names_rows =
+        BTreeSet::from_iter(words.map(|cell| &cell.text)).len() == figures.cells(column).len();
     let is_right_alone = count(|[left, right]| left.0 == 0 && right.1) > 0;
     let have_amounts = count(|[left, _]| left.1) > 0 && count(|[_, right]| right.1) > 0;
     count(|[left, _]| left.0 > 1) > 1
@@ -107,7 +119,7 @@ fn are_apart(lines: &[Line], column: usize) -> bool {
             || count(|[left, right]| left.0 == 0 && right.1) * 4 > sides.len())
         && figures.cells(column).len() * 2 > count(|[_, right]| right.0 > 1)
         && (is_right_alone
-            || have_amounts && count(|[left, right]| left.1 != right.1) > 0
+            || have_amounts && (names_rows || count(|[left, right]| left.1 != right.1) > 0)
             || count(|[left, right]| left.0.min(right.0) == 0) * 3 > sides.len())
 }
 
@@ -126,6 +138,14 @@ fn trimmed(mut lines: Vec<Line>, width: usize) -> Vec<Line> {
         line.gap = gap;
         gap = if line.start().is_some() { 0 } else { gap + 1 };
         gap == 0
+    });
+    // A title can be merged across rows too.
+    lines.dedup_by(|line, above| {
+        let is_merged = line.is_label()
+            && line.filled().count() > 2
+            && line.count(Kind::Blank) == 0
+            && line.values().all(|text| text.len() > 10);
+        is_merged && line.gap == 0 && line.values().eq(above.values())
     });
     // Some programs write an empty line after each row.
     if lines.iter().skip(1).all(|line| line.gap > 0) {

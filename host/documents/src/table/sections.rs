@@ -143,6 +143,7 @@ impl<'a> Section<'a> {
         let may_be_first = self.header.is_empty()
             && self.earlier.is_empty()
             && above.len() < SAMPLE
+            && (line.is_emphasized() || !last.is_emphasized())
             && line.count(Kind::Amount) == 0
             && line.values().count() > last.values().count();
         if !is_set_off && !may_be_first && resembles(line, above) && last.area().is_none() {

@@ -59,6 +59,11 @@ fn each_table_of_a_grid_keeps_its_own_header() {
 
 #[test]
 fn tables_side_by_side_are_separated_but_not_at_a_margin() {
+    begins(
+        "Tea,Price,,Zone,Fee\nAssam,4,,Norway,19\nZ69,5,,Spain,9",
+        "| Tea | Price |\n",
+    );
+    begins(",,,May,June\nZ#,Z#,,1,2\n,,,3,4", "|  | May | June |\n");
     let grid = "Income,Sum,,Savings,Rate\nPay,5,,Bank,2\n,,,Fund,3\nCosts,Due,,Gold,4\n";
     begins(&format!("{grid}Z#,7#,,B#,1"), "| Costs | Due |\n| Z");
     begins(&format!("{grid}B#,7#,,Z#,1"), "| Savings | Rate |\n| Bank");
@@ -98,6 +103,10 @@ fn a_header_can_have_several_rows_and_figures() {
 
 #[test]
 fn a_row_of_data_becomes_no_header() {
+    begins(
+        "!,Good,Bad\nInside,Skill,Debt\n!,Chance,Threat\nZ69,Growth,Theft",
+        "?row 1: |  | Good | Bad |\nrow 3: |  | Chance | Threat |\nrow 4: | Z",
+    );
     let header = "| Part | Net | Gross |\n| Z";
     for row in [
         "Nut,n/a,-",
