@@ -162,11 +162,48 @@ impl<'a> Candidate<'a> {
         }
     }
 
+    /// Whether a header can begin with this row.
+    fn may_begin(&self) -> bool {
+        let Self { line, below, .. } = *self;
+        let is_title =
+            line.is_label() && line.start() <= Some(self.data.first()) && self.data.0.len() > 1;
+        // Such as `Customer | Acme` above a wider table.
+        let is_pair = line.filled().map(|(column, _)| column).eq(0..2)
+            && self.data.0.len() > 2
+            && !line.is_declared()
+            && below.first().is_some_and(|next| next.start() == Some(0));
+        let is_long = line
+            .filled()
+            .map(|(_, cell)| cell.text.len())
+            .sum::<usize>()
+            > 2 * NAME_BYTES_MAX;
+        let has_sentence = !line.is_label()
+            && line
+                .values()
+                .any(|text| text.len() > NAME_BYTES_MAX / 2 && text.ends_with('.'));
+        let is_data = (line.count(Kind::Amount) > 0 || has_sentence) && !self.is_header();
+        let is_caption = line.is_label() && (is_long || self.has_rival());
+        !(is_title || is_caption || is_pair || is_data || line.is_fields())
+    }
+
+    /// Whether the row may name the first of several groups, with remarks that hold for this group alone.
+    fn begins_group(&self, above: &Line) -> bool {
+        let first = Some(self.data.first());
+        let mut pairs = self.below.array_windows().take(4 * SAMPLE);
+        let next_group = pairs.position(|[line, next]| {
+            line.is_label() && line.start() == first && next.count(Kind::Amount) > 0
+        });
+        above.start() == first
+            && above.values().count() >= self.line.filled().count()
+            && !self.line.is_timeline()
+            && next_group > Some(0)
+    }
+
     /// Whether the row belongs to the header directly above it.
     fn continues(&self, header: &[Line]) -> bool {
         let (line, first) = (self.line, self.data.first());
         let Some(above) = header.last() else {
-            return true;
+            return self.may_begin();
         };
         let name = |column: &usize| Vec::from_iter(header.iter().map(|line| line.text(*column)));
         let names = BTreeSet::from_iter(self.data.0.keys().skip(1).map(name));
@@ -181,6 +218,7 @@ impl<'a> Candidate<'a> {
                 && line.text(column) != line.text(column - 1)
         });
         match line.count(Kind::Amount) {
+            _ if !shares_corner && self.begins_group(above) => false,
             _ if line.is_declared() => line.gap == 0,
             _ if line.area().is_some() || line.gap > usize::from(shares_corner) => false,
             _ if line.is_label() => {
@@ -225,32 +263,7 @@ pub(super) fn length(lines: &[Line]) -> usize {
             break;
         };
         let row = Candidate::new(line, below);
-        let is_title =
-            line.is_label() && line.start() <= Some(row.data.first()) && row.data.0.len() > 1;
-        // Such as `Customer | Acme` above a wider table.
-        let is_pair = line.filled().map(|(column, _)| column).eq(0..2)
-            && row.data.0.len() > 2
-            && !line.is_declared()
-            && below.first().is_some_and(|next| next.start() == Some(0));
-        let is_long = line
-            .filled()
-            .map(|(_, cell)| cell.text.len())
-            .sum::<usize>()
-            > 2 * NAME_BYTES_MAX;
-        let has_sentence = !line.is_label()
-            && line
-                .values()
-                .any(|text| text.len() > NAME_BYTES_MAX / 2 && text.ends_with('.'));
-        let is_data = (line.count(Kind::Amount) > 0 || has_sentence) && !row.is_header();
-        if below.is_empty()
-            || !row.continues(above)
-            || count == 0
-                && (is_title
-                    || is_pair
-                    || line.is_fields()
-                    || line.is_label() && (is_long || row.has_rival())
-                    || is_data)
-        {
+        if below.is_empty() || !row.continues(above) {
             break;
         }
         has_evidence |= row.is_header() || count > 0 && row.lacks_own_name();

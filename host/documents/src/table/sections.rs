@@ -63,7 +63,17 @@ fn top(lines: &[Line]) -> (usize, usize) {
         .count();
     let mut tops = (0..=most).map(|titles| (titles, header::length(lines.split_at(titles).1)));
     tops.find(|(_, length)| *length > 0)
+        .filter(|(titles, length)| !begins_anew(lines.split_at(titles + length).1))
         .unwrap_or((labels(lines), 0))
+}
+
+/// Whether a further header follows directly. The first one may then belong to a box above the table.
+fn begins_anew(body: &[Line]) -> bool {
+    let is_marked = |line: &Line| line.gap > 0 || line.is_emphasized() || line.is_declared();
+    let has_names = |line: &Line| line.count(Kind::Amount) == 0 && line.values().count() > 2;
+    body.first()
+        .is_some_and(|line| is_marked(line) && has_names(line))
+        && header::length(body) > 0
 }
 
 impl<'a> Section<'a> {

@@ -30,6 +30,14 @@ fn begins(lines: &str, start: &str) {
 
 #[test]
 fn each_table_of_a_grid_keeps_its_own_header() {
+    begins(
+        "!Lead,Plan,Rest\nStart,-,-\n\n!Item,Rate,Sum\nZ#,1,2",
+        "| Item | Rate | Sum |\n| Z",
+    );
+    begins(
+        "!Lead,Plan,Rest\n\n!Item,Rate,Sum\nZ#,1,2",
+        "| Item | Rate | Sum |\n| Z",
+    );
     let first = "Part,Net,Gross\nA#,1#,2#\n";
     begins(
         &format!("{first}\nTool,Days,Fee\nZ#,1#,2#"),
@@ -139,6 +147,10 @@ fn rows_without_a_certain_header_keep_their_numbers_and_surroundings() {
 
 #[test]
 fn a_label_is_claimed_only_for_its_own_group() {
+    begins(
+        "!Cost,Unit,Count\n!Staff,Monthly,Months\nAnn,1,2\n!Tools,,\nZ#,1,2",
+        "?row 1: | Cost | Unit | Count |\nrow 2: | Staff",
+    );
     begins(
         "!May,\n!Shop,In\nA#,1\n!June,\nZ#,1",
         "| Shop | In |\n| June |  |\n| Z",
