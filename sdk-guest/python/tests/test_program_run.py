@@ -184,6 +184,12 @@ def test_a_function_gets_the_conversation_of_its_thread(run):
     assert [run(program, text, "f", setting, thread="t").data for text in "ab"] == ["1", "3"]
 
 
+def test_a_function_that_lacks_the_conversation_of_its_thread_gets_a_warning(run):
+    for attributes in ({}, {"thread": "t"}):
+        run("def f(messages): return 'b'", "a", **attributes)
+        assert any("lacks the earlier turns" in line.message for line in testing.log()) == bool(attributes)
+
+
 def test_a_decorator_may_supply_further_arguments(run):
     program = (
         "import functools\ndef g(a, b): return a + b\nf = functools.wraps(g)(lambda a: g(a, '!'))"

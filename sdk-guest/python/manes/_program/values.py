@@ -85,6 +85,8 @@ def arguments(
     if first.name == "messages" and isinstance(value, str) and kind is not str:
         value = conversation(history := history_of(event), value)
         activation.has_history = bool(history)
+        if event.thread:
+            activation.at_end.insert(0, _warn_if_forgetful)
     if hasattr(kind, "model_validate"):
         return [kind.model_validate(value)], {}
     if dataclasses.is_dataclass(kind):
@@ -92,6 +94,14 @@ def arguments(
             decode(dataclasses.replace(event, data=write(value)) if is_input else event, kind)
         ], {}
     return [event.data if kind is str and not isinstance(value, str) else value], {}
+
+
+def _warn_if_forgetful() -> None:
+    if not activation.has_kept:
+        activation.warn_once(
+            "in a thread, the parameter `messages` lacks the earlier turns; unless the program stores them itself, "
+            'set `input = { messages = "{messages}" }` and `memory = ["thread/*"]`'
+        )
 
 
 def text_of(message: Any) -> str:
