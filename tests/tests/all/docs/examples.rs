@@ -25,7 +25,7 @@ enum Needs {
 }
 
 /// The beginning of each example, what it needs, and its exit code in the prepared folder.
-const EXAMPLES: [(&str, Needs, i32); 71] = [
+const EXAMPLES: [(&str, Needs, i32); 72] = [
     ("manes agents", Needs::Host, 0),
     ("manes answer 7c1e", Needs::Host, 2), // no question is open
     ("manes answer", Needs::Nothing, 0),
@@ -72,6 +72,7 @@ const EXAMPLES: [(&str, Needs, i32); 71] = [
     ("manes memory remove", Needs::Nothing, 2), // the entry is missing
     ("manes memory search", Needs::Nothing, 0),
     ("manes memory", Needs::Nothing, 0),
+    ("manes passages", Needs::Nothing, 0),
     ("manes new hello", Needs::Build, 0),
     ("manes new words", Needs::Nothing, 0),
     ("manes pause", Needs::Host, 0),
@@ -159,6 +160,7 @@ fn prepare_folder(desk: &Desk, work: &Path) -> (String, String) {
         .unwrap_or_else(|| panic!("no dead letter: {letters}"))
         .to_owned();
     let checkpoint = Cmd::bare(desk).inside(work).arg("checkpoint").ok().stdout;
+    std::fs::write(work.join("README.md"), "Refunds take a week.").expect("a document");
     std::fs::write(work.join("yesterday.checkpoint"), checkpoint).expect("a checkpoint");
     (flow, dead)
 }
