@@ -139,8 +139,10 @@ fn a_standby_keeps_its_memory_up_to_date_through_erasures() {
     };
     // A standby applies changes in steps of many records.
     let reaches_standby = || {
-        let reads = json!(vec![["get", "user/x"]; 500]);
+        // An endless flood would keep a slow standby from ever catching up.
+        let mut counts = [500; 5].into_iter();
         until("the canary in the standby's memory", || {
+            let reads = json!(vec![["get", "user/x"]; counts.next().unwrap_or(1)]);
             command(&format!("run do {reads} --user bob")).ok();
             let files = with_canary(&[second.home()]);
             files
