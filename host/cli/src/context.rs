@@ -1,11 +1,12 @@
 //! Opens the ledger, the manifest, the engine and a host. Errors say what to do next.
 
 use crate::args::Global;
+use crate::cluster::shared;
+use crate::cluster::standby::{self, StandbyRole};
 use crate::exit::{CommandExit, coded, ledger_failure, usage};
 use crate::output::print_note;
 use crate::progress::Progress;
-use crate::standby::{self, StandbyRole};
-use crate::{paths, private, shared};
+use crate::{paths, private};
 use manes_build::builder;
 use manes_cluster::SharedLedger;
 use manes_engine::provider::HostProviders;

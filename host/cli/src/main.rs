@@ -6,7 +6,7 @@
 mod args;
 mod build;
 mod client;
-mod cloud_events;
+mod cluster;
 mod commands;
 mod context;
 mod coverage;
@@ -17,17 +17,13 @@ mod front_door;
 mod help;
 mod invocation;
 mod memory;
-mod nats_events;
 mod observers;
 mod output;
 mod paths;
-mod peers;
 mod private;
 mod progress;
 mod render;
 mod service;
-mod shared;
-mod standby;
 mod watch;
 
 use args::{Cli, CliCommand};

@@ -1,9 +1,10 @@
 //! The partitions behind the address of a command. Each is addressed by the same options with `--partition`.
 
 use crate::args::Global;
+use crate::cluster::shared;
 use crate::exit::usage;
 use crate::output::print_note;
-use crate::{paths, render, shared};
+use crate::{paths, render};
 use manes_cluster::ConnectError;
 use manes_partitions::of_genesis;
 use manes_runtime::manifest::Partition;

@@ -8,17 +8,25 @@
 //! must follow its records.
 
 mod commit;
+pub(crate) mod forked;
+pub(crate) mod memory_writer;
+pub(crate) mod once;
+pub mod open_activations;
+pub(crate) mod open_handles;
+pub(crate) mod outages;
+pub(crate) mod prior_attempts;
+pub(crate) mod recorded_spending;
+pub(crate) mod replaced;
+pub(crate) mod task_calls;
+pub(crate) mod undoing;
+pub mod unfinished;
 
 pub(crate) use commit::{EndRules, commit_for_worker};
 
 use crate::attempt_record::root_event;
-use crate::forked::ForkRecords;
-use crate::open_activations::OpenActivation;
-use crate::replaced::ActiveGrants;
 use crate::turns::Turn;
-use crate::unfinished::{self, FailedTurn};
-use crate::{prior_attempts, undoing};
 use commit::Commit;
+use forked::ForkRecords;
 use futures_util::FutureExt as _;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::{self, AttemptResult};
@@ -41,10 +49,13 @@ use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery, RecordSink};
 use manes_memory::Memory;
 use manes_system::System;
+use open_activations::OpenActivation;
+use replaced::ActiveGrants;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::oneshot;
+use unfinished::FailedTurn;
 
 /// The parts of a host that all activations share.
 #[derive(Debug, Clone)]

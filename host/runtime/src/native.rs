@@ -39,7 +39,7 @@ pub(crate) fn of_host(
     };
     let (entries, plans) = (context.memory.clone(), context.memory.clone());
     let ledger = context.ledger.clone();
-    let writer = crate::memory_writer::MemoryWriter::of(context);
+    let writer = crate::activation::memory_writer::MemoryWriter::of(context);
     [
         Arc::new(memory::MemoryFactory {
             memory: entries,

@@ -12,11 +12,11 @@ mod decisions;
 
 pub use manes_api::{FuelComparison, NativeReplay, ReplayReport};
 
+use crate::activation::undoing;
+use crate::activation::unfinished;
 use crate::assembly;
 use crate::attempt_record::{AttemptRecord, root_event};
 use crate::manifest::Manifest;
-use crate::undoing;
-use crate::unfinished;
 use compare::{compare, fails_instead, is_imposed, past_failure};
 use manes_api::RunResult;
 use manes_engine::abort::AbortReason;

@@ -1,11 +1,11 @@
 //! Derives the description of a route from the types of its function, so that the two cannot differ.
 
 use crate::error::RouteError;
+use crate::handlers::stream::Events;
 use crate::json::{Json, Query};
 use crate::openapi::Operation;
 use crate::parameters::Parameters;
 use crate::principal::Principal;
-use crate::stream::Events;
 use axum::Extension;
 use axum::extract::{Path, Request, State};
 use axum::response::Response;

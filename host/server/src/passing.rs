@@ -1,12 +1,12 @@
 //! Requests that one host passes on to another, over a single connection in HTTP/2.
 
 use crate::connection::{HEAD_BYTES_MAX, failed};
-use crate::events::random_id;
+use crate::handlers::events::random_id;
+use crate::handlers::served::{self, TokenFollowsRedirects};
+use crate::handlers::webhooks;
 use crate::principal::{PassedClient, Principal};
+use crate::runs::protocols::{openai, responses};
 use crate::runs::retries::FORWARDED;
-use crate::runs::{openai, responses};
-use crate::served::{self, TokenFollowsRedirects};
-use crate::webhooks;
 use axum::body::Body;
 use axum::response::Response;
 use base64::prelude::{BASE64_STANDARD, Engine as _};

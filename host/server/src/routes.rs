@@ -2,18 +2,19 @@
 
 use crate::describe::Described;
 use crate::error::RouteError;
+use crate::handlers::versions;
+use crate::handlers::{
+    deployments, events, flow_stream, flows, host, keys, ledger, letters, memory, model_text,
+    quality, records, replay, served, stream, tokens, usage, users, webhooks,
+};
 use crate::json::Json;
 use crate::openapi::{self, Document, RouteInfo};
 use crate::principal::Access::{self, Decide, Operate, Public, Read, Socket, Token, Topics};
-use crate::runs::{self, Dialect, ag_ui, langgraph, mcp, openai, responses, use_chat};
+use crate::runs::protocols::{ag_ui, langgraph, mcp, openai, responses, use_chat};
+use crate::runs::{self, Dialect};
 use crate::state::{HostState, LedgerFolders, LedgerState};
 use crate::turns::{self, Turns};
-use crate::versions;
-use crate::{
-    dashboard, deployments, events, flow_stream, flows, host, keys, ledger, letters, memory,
-    model_text, principal, quality, records, replay, served, stream, tokens, usage, users,
-    webhooks,
-};
+use crate::{dashboard, principal};
 use axum::Router;
 use axum::handler::Handler;
 use axum::middleware::from_fn_with_state;
@@ -205,14 +206,14 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
                     the `id` contains a number for each, and the event `missing` lists those that do not answer whenever that list changes."),
         get("/v1/flows/{flow}", Token, flows::show).about("One flow. A very large flow takes time and memory, because it is read whole. \
                     A token without `--read` gets no calls and logs, and only the data of the first event and of the results."),
-        get("/v1/flows/{flow}/patch", Read, crate::workspaces::patch).about("The changes in a workspace of a flow, or those of one call. \
+        get("/v1/flows/{flow}/patch", Read, crate::handlers::workspaces::patch).about("The changes in a workspace of a flow, or those of one call. \
                     It takes turns with replays. The error is `refused` if the files were erased."),
         get("/v1/threads", Token, flows::threads)
             .about("Up to 1,000 threads, the most recent first. Without `user`, the host searches the newest 10,000 flows."),
         get("/v1/decisions", Token, letters::open_decisions)
             .about("The activations that wait for people. A token sees the questions of its groups, and those in the flows that it sees."),
-        get("/v1/comparisons", Read, crate::comparisons::list).about("The last 30 runs of `manes eval` on recorded turns on this machine, the newest first."),
-        get("/v1/comparisons/{id}", Read, crate::comparisons::show).about("One of these runs. A turn whose flow was erased keeps only its verdict."),
+        get("/v1/comparisons", Read, crate::handlers::comparisons::list).about("The last 30 runs of `manes eval` on recorded turns on this machine, the newest first."),
+        get("/v1/comparisons/{id}", Read, crate::handlers::comparisons::show).about("One of these runs. A turn whose flow was erased keeps only its verdict."),
         get("/v1/dead-letters", Read, letters::dead).about("The dead letters."),
         get("/v1/records", Read, records::page)
             .about("A page of records. Without `from`, it has the newest ones. The host looks at 100,000 records for each request."),
@@ -265,7 +266,7 @@ fn work_routes() -> Vec<Route<HostState>> {
                     The error is `refused` if there are no such attempts, or the component cannot be read."),
         post("/v1/flows/{flow}/policy", Read, replay::policy).about("Checks the recorded calls of a flow against other grants. \
                     It executes nothing but a replay. An invalid manifest gives `refused`."),
-        post("/v1/flows/{flow}/case", Read, crate::cases::create).about("The file of a lasting test case, as `manes test --lasting --from` \
+        post("/v1/flows/{flow}/case", Read, crate::handlers::cases::create).about("The file of a lasting test case, as `manes test --lasting --from` \
                     writes it. The host neither stores nor runs it. The error is `refused` if the flow cannot become a case."),
         get("/v1/flows/{flow}/grants", Read, replay::suggest)
             .about("The smallest manifest under which the flow would have run in the same way."),

@@ -1,7 +1,7 @@
 //! Finds the leader of a shared ledger, also while the servers or the hosts choose a new one.
 
 use super::socket;
-use crate::shared::ELECTION_MAX;
+use crate::cluster::shared::ELECTION_MAX;
 use manes_api::HostView;
 use manes_cluster::{ServerError, SharedLedger};
 use std::time::Duration;

@@ -11,11 +11,12 @@ mod socket;
 pub(crate) use drift::{Changing, warn_of};
 
 use crate::args::Global;
+use crate::cluster::shared;
+use crate::cluster::standby::CannotLead;
 use crate::context::HostProject;
 use crate::exit::usage;
 use crate::output::print_note;
-use crate::standby::CannotLead;
-use crate::{build, context, paths, service, shared};
+use crate::{build, context, paths, service};
 use bytes::Bytes;
 use http::{Request, Response};
 use manes_api::{ApiError, ErrorCode, HostView};

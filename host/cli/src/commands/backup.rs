@@ -3,10 +3,11 @@
 
 use super::partitions;
 use crate::args::{BackupArgs, Global};
+use crate::cluster::shared;
 use crate::exit::{CommandExit, coded, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{context, paths, private, render, service, shared};
+use crate::{context, paths, private, render, service};
 use anyhow::Context as _;
 use manes_ledger::{Backup, OpenError, backup as copy};
 use manes_verify::{AuditOptions, audit};

@@ -4,10 +4,11 @@
 use super::partitions;
 use crate::args::{CopyArgs, Global};
 use crate::client::HostClient;
+use crate::cluster::shared;
 use crate::exit::{self, CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{context, paths, private, render, service, shared};
+use crate::{context, paths, private, render, service};
 use anyhow::Context as _;
 use manes_cluster::{ClusterError, ConnectError, SharedLedger};
 use manes_format::ids::LedgerId;

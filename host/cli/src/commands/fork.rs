@@ -9,7 +9,7 @@ use crate::{context, render};
 use manes_api::{ActivationView, CallView, FlowView, ForkRequest};
 use manes_ledger::LedgerReader;
 use manes_policy::classifier::MODELS;
-use manes_runtime::fork_plan::ForkPlan;
+use manes_runtime::host::fork_plan::ForkPlan;
 use manes_runtime::query::{self, FlowRecord, NamedId};
 use std::io::{BufRead as _, IsTerminal as _};
 

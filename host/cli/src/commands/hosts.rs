@@ -1,9 +1,10 @@
 //! `manes hosts`: the hosts of a shared ledger.
 
 use crate::args::Global;
+use crate::cluster::shared;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
-use crate::{paths, render, service, shared};
+use crate::{paths, render, service};
 use manes_cluster::{HostStatus, SharedLedger};
 use serde_json::{Value, json};
 

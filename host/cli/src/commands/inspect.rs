@@ -5,7 +5,7 @@ use crate::exit::{CommandExit, usage};
 use crate::output::print_line;
 use crate::progress::Progress;
 use crate::{context, render};
-use manes_runtime::inspect::{Inspection, InterfaceView, inspect as look};
+use manes_runtime::host::inspect::{Inspection, InterfaceView, inspect as look};
 
 /// Inspects the component.
 pub(crate) async fn inspect(global: &Global, args: InspectArgs) -> anyhow::Result<CommandExit> {

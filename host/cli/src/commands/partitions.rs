@@ -2,9 +2,10 @@
 
 use crate::args::Global;
 use crate::client::HostClient;
+use crate::cluster::shared;
 use crate::exit::{CommandExit, coded};
 use crate::output::print_note;
-use crate::{context, paths, service, shared};
+use crate::{context, paths, service};
 use anyhow::Context as _;
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::keys;

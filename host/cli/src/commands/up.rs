@@ -7,10 +7,11 @@ mod process;
 
 use crate::args::{Global, UpArgs};
 use crate::client::HostClient;
+use crate::cluster::shared;
 use crate::exit::{CommandExit, coded};
 use crate::output::print_note;
 use crate::watch::StartingFiles;
-use crate::{build, context, paths, shared};
+use crate::{build, context, paths};
 use manes_ledger::LedgerError;
 use manes_runtime::host::{Host, HostError};
 use manes_runtime::router::RouterError;

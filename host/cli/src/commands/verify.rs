@@ -2,10 +2,11 @@
 
 use super::{export, partitions};
 use crate::args::{Global, VerifyArgs};
+use crate::cluster::shared;
 use crate::exit::{self, CommandExit, coded, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{context, paths, render, service, shared};
+use crate::{context, paths, render, service};
 use manes_format::checkpoint;
 use manes_format::ids::LedgerId;
 use manes_runtime::router::{OpenEvents, RouterSnapshot};

@@ -1,9 +1,9 @@
 //! The commit point: appends the changes of the memory, the emitted events and the end of an attempt together.
 
 use super::{AttemptTask, HostContext, emitted_event, next_step};
-use crate::outages::OUTAGE;
-use crate::prior_attempts::UncountedAttempts;
-use crate::undoing;
+use crate::activation::outages::OUTAGE;
+use crate::activation::prior_attempts::UncountedAttempts;
+use crate::activation::undoing;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::AttemptResult;
 use manes_engine::content::event::Event;

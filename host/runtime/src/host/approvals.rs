@@ -1,7 +1,7 @@
 //! Answers of people to calls that need an approval.
 
 use super::{Host, HostError, SubmissionReceipt};
-use crate::open_activations::{ActivationPhase, OpenActivation};
+use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::query;
 use crate::router::RouterCommand;
 use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};

@@ -1,10 +1,10 @@
 //! Forks: an attempt runs again in a new flow. It continues live from one of its calls.
 
 use super::{Host, HostError, SubmissionReceipt};
+use crate::activation::forked;
+use crate::activation::open_handles::{self, Holding};
 use crate::attempt_record::AttemptRecord;
-use crate::fork_plan::{ForkPlan, ForkPoint};
-use crate::forked;
-use crate::open_handles::{self, Holding};
+use crate::host::fork_plan::{ForkPlan, ForkPoint};
 use crate::query;
 use manes_api::ForkRequest;
 use manes_engine::interface::{InterfaceFunction, find_function};

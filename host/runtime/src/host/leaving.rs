@@ -1,8 +1,8 @@
 //! Decides whether the running attempts can be left to the next host without a loss.
 
 use super::{Host, HostError};
-use crate::open_activations::{ActivationPhase, OpenActivation};
-use crate::open_handles;
+use crate::activation::open_activations::{ActivationPhase, OpenActivation};
+use crate::activation::open_handles;
 use crate::router::RouterSnapshot;
 use manes_engine::recorded::calls;
 use manes_policy::classifier::{Effect, MODELS};

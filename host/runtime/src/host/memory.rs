@@ -2,7 +2,7 @@
 
 use super::{Host, HostError, users};
 use crate::activation::HostContext;
-use crate::memory_writer::MemoryWriter;
+use crate::activation::memory_writer::MemoryWriter;
 use manes_engine::content::memory_keys::{self, Owner};
 use manes_engine::journal::MemoryChange;
 use manes_format::ids::{FlowId, UserId};

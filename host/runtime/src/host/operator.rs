@@ -2,8 +2,8 @@
 //! The router acts on the record.
 
 use super::{Host, HostError, SubmissionReceipt};
-use crate::forked::ForkRecords;
-use crate::open_activations::ActivationPhase;
+use crate::activation::forked::ForkRecords;
+use crate::activation::open_activations::ActivationPhase;
 use crate::query::{self, DeadLetter};
 use crate::router::RouterCommand;
 use manes_format::ids::{ActivationId, FlowId};

@@ -3,7 +3,7 @@
 //! available.
 
 use super::{Host, HostError};
-use crate::replaced;
+use crate::activation::replaced;
 use crate::router::RouterCommand;
 use manes_engine::deploy::{self, AGENT, Deployment, DeploymentBody};
 use manes_engine::provider::Capabilities;

@@ -1,9 +1,10 @@
 //! Continues a dead letter from its records, in its own flow.
 
 use super::{Host, HostError, SubmissionReceipt};
+use crate::activation::undoing;
 use crate::attempt_record::{AttemptRecord, records_of, writes_before_requeue};
+use crate::query;
 use crate::router::RouterCommand;
-use crate::{query, undoing};
 use manes_format::ids::ActivationId;
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::{Entry, RecordQuery, Tag};

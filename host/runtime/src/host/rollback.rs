@@ -1,7 +1,7 @@
 //! Takes a turn out of its thread. The ledger keeps its records, and its writes stay, as after an edit.
 
 use super::{Host, HostError, edits};
-use crate::memory_writer::MemoryWriter;
+use crate::activation::memory_writer::MemoryWriter;
 use crate::router::RouterCommand;
 use crate::turns::{ROLLED_BACK, TURNS_MAX, Turn, remaining, turns};
 use manes_engine::content::memory_keys::of_audience;

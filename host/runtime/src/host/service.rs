@@ -1,7 +1,7 @@
 //! A host as a part of a larger service.
 
 use super::{Host, HostError, Submission};
-use crate::once;
+use crate::activation::once;
 use crate::service::Service;
 use manes_engine::content::event::USER;
 use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};

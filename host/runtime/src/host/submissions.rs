@@ -3,7 +3,7 @@
 
 use super::{HostError, Submission, SubmissionReceipt};
 use crate::activation::HostContext;
-use crate::memory_writer::MemoryWriter;
+use crate::activation::memory_writer::MemoryWriter;
 use manes_engine::content::event::{Event, USER};
 use manes_engine::journal::MemoryChange;
 use manes_format::ids::{EventKey, LedgerId, UserId};

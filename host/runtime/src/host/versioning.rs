@@ -3,8 +3,8 @@
 use super::deploying::{DeploymentPlan, LoadedComponents};
 use super::registry::Registry;
 use super::{ApplyOutcome, Host, HostError};
+use crate::host::trial::{self, Trial};
 use crate::manifest::{Manifest, Project};
-use crate::trial::{self, Trial};
 use crate::versions::{self, Version};
 use manes_api::VersionReply;
 use manes_format::ids::Digest;

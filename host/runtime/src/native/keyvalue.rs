@@ -5,7 +5,7 @@
 
 mod bucket;
 
-use crate::memory_writer::MemoryWriter;
+use crate::activation::memory_writer::MemoryWriter;
 use bucket::Bucket;
 use manes_engine::interface::{WitError, parse_wit};
 use manes_engine::provider::{

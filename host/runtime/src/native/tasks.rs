@@ -5,7 +5,7 @@
 
 mod inherited;
 
-use crate::task_calls::contract;
+use crate::activation::task_calls::contract;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::Emitted;
 use manes_engine::content::event::{Event, EventContent, EventData, Payload};

@@ -1,6 +1,6 @@
 //! The memory of agents as it was at an earlier position of the ledger.
 
-use crate::once;
+use crate::activation::once;
 use manes_engine::content::event::Audience;
 use manes_engine::content::memory_keys;
 use manes_engine::recorded::bodies::MemoryBody;

@@ -32,9 +32,9 @@ pub use services::Services;
 pub use version::Version;
 pub use world::Options;
 
+use crate::activation::once;
 use crate::host::HostError;
 use crate::manifest::Manifest;
-use crate::once;
 use crate::query::FlowRecord;
 use crate::turns::Turn;
 use manes_api::{ActionChange, ComparedAction, TurnOutcome, TurnVerdict};

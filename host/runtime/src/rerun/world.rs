@@ -8,7 +8,7 @@ use super::tape::{Attempt, Tape};
 use super::tools::{Check, is_listed, set_arguments};
 use super::version::Version;
 use super::workspaces::{self, Workspaces};
-use crate::unfinished;
+use crate::activation::unfinished;
 use manes_api::ComparedAction;
 use manes_engine::abort::AbortReason;
 use manes_engine::content::{own, tool_result};

@@ -5,8 +5,10 @@
 
 use super::queue::EventQueue;
 use super::recent::RecentAttempts;
-use crate::open_activations::{ActivationPhase, OpenActivation, OpenActivations, QueuedEvent};
-use crate::unfinished::FailedTurn;
+use crate::activation::open_activations::{
+    ActivationPhase, OpenActivation, OpenActivations, QueuedEvent,
+};
+use crate::activation::unfinished::FailedTurn;
 use manes_engine::deploy::{DeploymentBody, SECTION_SETTING};
 use manes_format::ids::{ActivationId, Digest, ThreadId};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! The arbiter of an attempt, on the host that writes the ledger.
 
 use crate::activation::HostContext;
-use crate::{once, replaced};
+use crate::activation::{once, replaced};
 use futures_util::future::BoxFuture;
 use manes_engine::deploy::Deployment;
 use manes_engine::shared::arbiter::{Arbiter, OnceClaim, OnceError, OnceStep};

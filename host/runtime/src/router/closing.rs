@@ -1,9 +1,9 @@
 //! Creates the records that close an attempt when no attempt runs: its host crashed, or its flow
 //! was cancelled before it started.
 
+use crate::activation::open_activations::OpenActivation;
+use crate::activation::prior_attempts::UncountedAttempts;
 use crate::activation::{HostContext, next_step};
-use crate::open_activations::OpenActivation;
-use crate::prior_attempts::UncountedAttempts;
 use manes_engine::attempt::cancelled;
 use manes_engine::journal::unknown;
 use manes_engine::recorded::bodies::EndBody;

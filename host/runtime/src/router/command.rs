@@ -3,7 +3,7 @@
 use super::routes::Routes;
 use super::state::FullQueue;
 use super::view::Peer;
-use crate::open_activations::OpenActivation;
+use crate::activation::open_activations::OpenActivation;
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use crate::workers::WorkerEvent;
 use manes_api::AgentView;

@@ -3,7 +3,7 @@
 //! and not memory of the host. This module does no I/O.
 
 use super::routes::{handles, line_of};
-use crate::open_activations::QueuedEvent;
+use crate::activation::open_activations::QueuedEvent;
 use manes_format::ids::EventKey;
 use manes_format::record::RecordKind;
 use manes_ledger::Entry;

@@ -10,7 +10,9 @@ use super::agent::{AgentQueue, Concurrency, NextWork};
 use super::flows::OpenFlows;
 use super::queue::EventQueue;
 use super::routes::Routes;
-use crate::open_activations::{ActivationPhase, OpenActivation, OpenActivations, QueuedEvent};
+use crate::activation::open_activations::{
+    ActivationPhase, OpenActivation, OpenActivations, QueuedEvent,
+};
 use manes_engine::deploy::{DeploymentBody, REMOVED, WAITING};
 use manes_engine::shared::flow_events::FlowEvents;
 use manes_engine::shared::spending::SharedSpending;

@@ -5,8 +5,8 @@
 
 use super::snapshot::take;
 use super::state::RouterState;
+use crate::activation::open_activations::ActivationPhase;
 use crate::ledger_builder::{FLOW, LedgerBuilder};
-use crate::open_activations::ActivationPhase;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::next_step::NextStep;
 use manes_format::record::{EndStatus, RecordKind};

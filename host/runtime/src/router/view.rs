@@ -3,7 +3,7 @@
 use super::agent::{AgentQueue, Concurrency};
 use super::recent::RecentAttempts;
 use super::state::RouterState;
-use crate::open_activations::ActivationPhase;
+use crate::activation::open_activations::ActivationPhase;
 use manes_api::{AgentView, WaitReason, WaitView};
 use manes_engine::scheduling::slots::Slots;
 use manes_policy::topic::Topic;

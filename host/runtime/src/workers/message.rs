@@ -99,7 +99,7 @@ pub(super) struct Offer {
 /// What a leader has to know of an attempt, besides its records.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Progress {
-    /// The leaf hash of its [last record](crate::open_activations::OpenActivation::last_record).
+    /// The leaf hash of its [last record](crate::activation::open_activations::OpenActivation::last_record).
     pub(super) last: Option<Digest>,
     /// By the number of the request.
     pub(super) holds: BTreeMap<u64, Hold>,

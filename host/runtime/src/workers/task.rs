@@ -1,8 +1,8 @@
 //! Attempts and their records, as parts of messages.
 
 use super::message::AttemptId;
+use crate::activation::forked::ForkRecords;
 use crate::activation::{AttemptOrder, AttemptTask, BegunAttempt};
-use crate::forked::ForkRecords;
 use bytes::Bytes;
 use manes_engine::content::pictures::Picture;
 use manes_engine::journal::{MemoryChanges, SharedState};

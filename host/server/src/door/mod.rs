@@ -23,7 +23,7 @@ pub use gateway::{Gateway, LeaderDoor, StandbyDoor};
 pub use tls::TlsFiles;
 
 use crate::connection::{HEAD_BYTES_MAX, ReadingClient};
-use crate::webhooks;
+use crate::handlers::webhooks;
 use axum::body::Body;
 use axum::response::Response;
 use futures_util::future::{BoxFuture, FutureExt as _};

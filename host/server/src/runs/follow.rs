@@ -1,10 +1,10 @@
 //! Follows one flow to its end. All protocols are views of this stream.
 
 use crate::error::RouteError;
-use crate::events::Submitted;
+use crate::handlers::events::Submitted;
+use crate::handlers::stream::PULSE;
 use crate::principal::Principal;
 use crate::state::HostState;
-use crate::stream::PULSE;
 use crate::watches::{Subject, Watch};
 use manes_api::{ErrorCode, InputView, RunEnd, RunEvent};
 use manes_engine::content::event::Event;

@@ -10,28 +10,23 @@
 //! | `retries` | the flow to which the repeated request of a client belongs |
 //! | `openai`, `responses`, `ag_ui`, `use_chat`, `langgraph`, `mcp` | the same run in each protocol |
 
-pub(crate) mod ag_ui;
 mod chat;
 mod follow;
 mod keep_alive;
-pub(crate) mod langgraph;
-pub(crate) mod mcp;
 pub(crate) mod messages;
-pub(crate) mod openai;
 mod other_calls;
-pub(crate) mod responses;
+pub(crate) mod protocols;
 pub(crate) mod retries;
 mod sending;
 pub(crate) mod thread;
 mod transcript;
-pub(crate) mod use_chat;
 
 use crate::error::RouteError;
-use crate::events::{self, Submitted, idempotency_key};
+use crate::handlers::events::{self, Submitted, idempotency_key};
+use crate::handlers::stream::Events;
 use crate::json::{Json, header};
 use crate::principal::Principal;
 use crate::state::HostState;
-use crate::stream::Events;
 use axum::extract::{Path, State};
 use bytes::Bytes;
 use follow::{Part, Run};
@@ -78,11 +73,11 @@ impl Dialect {
     pub(crate) fn error_frame(self, error: &ApiError) -> String {
         match self {
             Self::Native => chat::named_frame("error", &json!(error)),
-            Self::Completions => format!("data: {}\n\n", openai::error_body(error)),
-            Self::Responses => responses::error_frame(error),
-            Self::AgUi => ag_ui::error_frame(error),
-            Self::UseChat => use_chat::error_frame(error),
-            Self::LangGraph => langgraph::error_frame(error),
+            Self::Completions => format!("data: {}\n\n", protocols::openai::error_body(error)),
+            Self::Responses => protocols::responses::error_frame(error),
+            Self::AgUi => protocols::ag_ui::error_frame(error),
+            Self::UseChat => protocols::use_chat::error_frame(error),
+            Self::LangGraph => protocols::langgraph::error_frame(error),
         }
     }
 }

@@ -5,7 +5,7 @@
 //! ledger gets nothing new: after a crash or a takeover, the recent events show the same.
 
 use crate::error::RouteError;
-use crate::events::{Checked, Submitted};
+use crate::handlers::events::{Checked, Submitted};
 use crate::recent_requests::{FirstTry, Outcome, age, digest};
 use crate::state::HostState;
 use http::HeaderMap;

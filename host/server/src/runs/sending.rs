@@ -6,7 +6,7 @@ use super::messages::Chat;
 use super::transcript::SeenBy;
 use super::{event, retries};
 use crate::error::RouteError;
-use crate::events::{self, random_id};
+use crate::handlers::events::{self, random_id};
 use crate::json::header;
 use crate::principal::Principal;
 use crate::state::HostState;

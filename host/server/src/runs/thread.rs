@@ -3,7 +3,7 @@
 use super::other_calls;
 use super::transcript::recorded_events;
 use crate::error::RouteError;
-use crate::flows::selection;
+use crate::handlers::flows::selection;
 use crate::json::{Json, Query};
 use crate::principal::Principal;
 use crate::state::HostState;

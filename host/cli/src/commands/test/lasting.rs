@@ -12,10 +12,10 @@ use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
 use manes_policy::classifier::{Effect, MEMORY, MODELS, PROOFS, REQUESTS, SCHEDULES, TASKS, TOOLS};
 use manes_policy::cursor::RecordedCall;
+use manes_runtime::activation::unfinished;
 use manes_runtime::attempt_record::AttemptRecord;
 use manes_runtime::query::{self, FlowRecord};
 use manes_runtime::turns::Turn;
-use manes_runtime::unfinished;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
 //! The parts of `manes up` that stay when it takes or loses the lead: its ports, its engine and its worker.
 
 use crate::args::{Global, UpArgs};
+use crate::cluster::standby::StandbyRole;
 use crate::context::{self, LastingParts};
 use crate::observers::ObserverLinks;
-use crate::standby::StandbyRole;
 use crate::watch::StartingFiles;
 use crate::{front_door, paths};
 use anyhow::Context as _;

@@ -1,6 +1,6 @@
 //! A bucket: the entries `agents/OWNER/keyvalue/BUCKET/KEY` of the memory.
 
-use crate::memory_writer::MemoryWriter;
+use crate::activation::memory_writer::MemoryWriter;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use manes_engine::journal::MemoryChange;

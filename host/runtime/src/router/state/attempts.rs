@@ -1,8 +1,8 @@
 //! Follows an activation through its records: starts, calls, waits, answers and ends.
 
 use super::RouterState;
-use crate::open_activations::{ActivationPhase, OpenActivation};
-use crate::{outages, undoing};
+use crate::activation::open_activations::{ActivationPhase, OpenActivation};
+use crate::activation::{outages, undoing};
 use manes_engine::recorded::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;

@@ -1,7 +1,7 @@
 //! Counts for the budgets what earlier hosts have recorded.
 
 use super::RouterState;
-use crate::recorded_spending::count;
+use crate::activation::recorded_spending::count;
 use manes_ledger::Entry;
 use manes_policy::budget::Charge;
 

@@ -1,7 +1,7 @@
 //! Routes an event to the queues of its subscribers, and tells when these are full.
 
 use super::{FullQueue, RouterAction, RouterState, UnroutedEvent, no_subscriber};
-use crate::open_activations::{OpenActivation, QueuedEvent};
+use crate::activation::open_activations::{OpenActivation, QueuedEvent};
 use crate::router::agent::AgentQueue;
 use crate::router::routes::line_of;
 use manes_engine::limits::HOPS_MAX;

@@ -1,7 +1,7 @@
 //! Opens dead letters again: from the start, or from their records.
 
 use super::RouterState;
-use crate::open_activations::{OpenActivation, QueuedEvent};
+use crate::activation::open_activations::{OpenActivation, QueuedEvent};
 use manes_format::ids::ActivationId;
 use manes_format::record::{AnswerStatus, RecordKind};
 use manes_ledger::Entry;

@@ -1,8 +1,8 @@
 //! Remembers the turns of each thread that have failed since its last successful one.
 
 use super::RouterState;
-use crate::open_activations::OpenActivation;
-use crate::unfinished::{FAILED_MAX, FailedTurn};
+use crate::activation::open_activations::OpenActivation;
+use crate::activation::unfinished::{FAILED_MAX, FailedTurn};
 use manes_format::absent::Erasure;
 use manes_ledger::{Entry, RecordRanges};
 

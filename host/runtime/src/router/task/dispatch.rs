@@ -2,10 +2,10 @@
 
 use super::report::full_memory;
 use super::{AttemptEnd, Router, RouterNote, SharedRouter};
+use crate::activation::open_activations::{ActivationPhase, OpenActivation};
+use crate::activation::recorded_spending::activate_user;
+use crate::activation::replaced;
 use crate::activation::{self, ActivationError, AttemptOrder, AttemptTask, Executed, HostContext};
-use crate::open_activations::{ActivationPhase, OpenActivation};
-use crate::recorded_spending::activate_user;
-use crate::replaced;
 use crate::router::agent::NextWork;
 use crate::router::arbiter::HostArbiter;
 use crate::router::closing::{self, RESUMES_MAX};

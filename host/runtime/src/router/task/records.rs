@@ -1,7 +1,7 @@
 //! The records that the router writes itself: about events without subscribers, late answers, and cancelled work.
 
 use super::{Router, RouterNote};
-use crate::open_activations::{ActivationPhase, OpenActivation};
+use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::router::closing;
 use crate::router::command::RouterError;
 use crate::router::placement::AttemptPlace;

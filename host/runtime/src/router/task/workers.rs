@@ -1,8 +1,8 @@
 //! Follows the workers of this host, and adopts the attempts that they bring along.
 
 use super::Router;
+use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::activation::{AttemptOrder, Executed};
-use crate::open_activations::{ActivationPhase, OpenActivation};
 use crate::router::command::RouterError;
 use crate::router::placement::{AttemptPlace, RemoteAttempt};
 use crate::workers::{AttemptId, Ticket, WorkerEvent};

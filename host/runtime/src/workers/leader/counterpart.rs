@@ -2,10 +2,10 @@
 
 use super::WorkerSessions;
 use super::providers::LentProviders;
+use crate::activation::recorded_spending::{activate_user, count};
 use crate::activation::{
     ActivationError, AttemptOrder, AttemptTask, EndRules, Executed, commit_for_worker,
 };
-use crate::recorded_spending::{activate_user, count};
 use crate::workers::message::{AttemptMessage, Hold, Reply, Request, Ticket, ToWorker};
 use crate::workers::task::{RecordMessage, TaskMessage, own_call};
 use crate::workers::wire::Outgoing;

@@ -1,0 +1,113 @@
+//! The values that rules with `once` have used. Each is an entry of the memory, so it outlives the erasure of its flow and its user.
+//! The entry contains only hashes and the id of the flow.
+
+use crate::activation::HostContext;
+use crate::activation::memory_writer::MemoryWriter;
+use manes_engine::journal::MemoryChange;
+use manes_engine::recorded::bodies::MemoryBody;
+use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
+use manes_format::ids::{Digest, FlowId, hash};
+use manes_ledger::Entry;
+use manes_memory::{MemoryError, ONCE};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The value of an entry.
+#[derive(Serialize, Deserialize)]
+struct FirstCall {
+    flow: FlowId,
+    call: Digest,
+    /// True in the second entry of a value, under its spelling. Only a host of version 0.4.0 needs it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_copy: bool,
+}
+
+/// The flow that has used a value, if this record notes that.
+pub(crate) fn taker(record: &Entry) -> Option<FlowId> {
+    let body = MemoryBody::decode(record.body.as_deref()?)?;
+    let value = body.value.filter(|_| body.key.starts_with(ONCE))?;
+    Some(serde_json::from_str::<FirstCall>(&value).ok()?.flow)
+}
+
+/// Takes a step for a call in `flow`. The caller must not give up this future.
+pub(crate) async fn take_step(
+    context: HostContext,
+    flow: FlowId,
+    step: OnceStep,
+    claim: OnceClaim,
+) -> Result<(), OnceError> {
+    loop {
+        let changes = changes(&context, flow, step, &claim).await?;
+        if changes.is_empty() {
+            return Ok(());
+        }
+        match MemoryWriter::of(&context)
+            .write(changes, None, None, "host".to_owned())
+            .await
+        {
+            // Another call was faster.
+            Err(MemoryError::Conflict { .. }) => {}
+            written => return written.map_err(failed),
+        }
+    }
+}
+
+async fn changes(
+    context: &HostContext,
+    flow: FlowId,
+    step: OnceStep,
+    claim: &OnceClaim,
+) -> Result<BTreeMap<String, MemoryChange>, OnceError> {
+    let entries = context.memory.entries().await.map_err(failed)?;
+    let mut changes = BTreeMap::new();
+    let hashes = claim
+        .values
+        .iter()
+        .flat_map(|value| [(value, value.identity), (value, value.spelling)]);
+    for (value, digest) in hashes {
+        let key = format!(
+            "{ONCE}{}",
+            Digest(hash("once", &[&context.ledger.id().0, &digest.0]))
+        );
+        let entry = entries.get(&key).map_err(failed)?;
+        let first = entry
+            .as_ref()
+            .map(|entry| serde_json::from_str::<FirstCall>(&entry.value))
+            .transpose()
+            .map_err(failed)?;
+        let is_own = first.as_ref().is_some_and(|first| first.call == claim.call);
+        // A copy does not count, so that an operator has to remove only one entry.
+        if let Some(first) = first.filter(|first| !is_own && !first.is_copy) {
+            let why = format!(
+                "{}, and flow {} has already called it with this value",
+                value.rule,
+                first.flow.short()
+            );
+            return Err(OnceError::Used { why, key });
+        }
+        let own = FirstCall {
+            flow,
+            call: claim.call,
+            is_copy: digest != value.identity,
+        };
+        let value = match (step, is_own) {
+            (OnceStep::Take, false) => Some(serde_json::json!(own).to_string()),
+            (OnceStep::GiveBack, true) => None,
+            _ => continue,
+        };
+        let version = entry.map_or(0, |entry| entry.version);
+        changes.insert(
+            key,
+            MemoryChange {
+                value,
+                expected: Some(version),
+                ..MemoryChange::default()
+            },
+        );
+    }
+    Ok(changes)
+}
+
+pub(crate) fn failed(error: impl std::error::Error) -> OnceError {
+    OnceError::Failed(error.to_string())
+}

@@ -1,0 +1,181 @@
+//! Erases old flows and idle threads while a host runs, as the manifest says, and finishes the erasures of earlier leaders.
+
+use crate::host::compaction::{Compaction, compact};
+use crate::host::{Host, HostError};
+use crate::manifest::Manifest;
+use manes_ledger::{Ledger, remove_unnamed_blobs};
+use manes_memory::{Memory, MemoryError};
+use manes_system::System;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep};
+
+/// Number of compactions within the time of `retain` or `retain_threads`. Each one reads all old segments.
+const COMPACTIONS: u32 = 10;
+/// Longest time between two compactions.
+const INTERVAL_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+/// Longest time until the first compaction, and the time until a failed one is repeated.
+const SOON: Duration = Duration::from_secs(60);
+/// Time between two looks at the manifest, which `manes apply` may change.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// What the manifest can limit in time.
+#[derive(Clone, Copy)]
+enum Retained {
+    Flows,
+    Threads,
+}
+
+impl Retained {
+    const fn period(self, manifest: &Manifest) -> Option<Duration> {
+        match self {
+            Self::Flows => manifest.retain,
+            Self::Threads => manifest.retain_threads,
+        }
+    }
+
+    async fn erase(
+        self,
+        host: &Host,
+        folder: &Path,
+        age: Duration,
+        may_be_unfinished: bool,
+    ) -> Result<(), HostError> {
+        let age_ns = u64::try_from(age.as_nanos()).unwrap_or(u64::MAX);
+        let before_ns = System::real().clock.now_ns().saturating_sub(age_ns);
+        let count = match self {
+            Self::Flows => erase_older(host.ledger(), before_ns).await?,
+            Self::Threads => host.erase_idle_threads(before_ns).await?,
+        };
+        if count > 0 || may_be_unfinished {
+            finish(&**host.ledger(), host.memory(), folder).await?;
+        }
+        match self {
+            _ if count == 0 => {}
+            Self::Flows => tracing::info!(bodies = count, "erased the content of old flows"),
+            Self::Threads => tracing::info!(threads = count, "erased idle threads"),
+        }
+        Ok(())
+    }
+}
+
+/// Runs until it is dropped. `folder` is the folder of the ledger.
+pub async fn run(host: Arc<Host>, folder: PathBuf) {
+    let erasing = async {
+        let mut pause = SOON;
+        while !succeeds(&host, async |host| Ok(host.ledger().scrub().await?)).await {
+            back_off(&mut pause).await;
+        }
+        let turn = Mutex::new(());
+        tokio::join!(
+            repeat(Retained::Flows, &host, &folder, &turn),
+            repeat(Retained::Threads, &host, &folder, &turn)
+        );
+    };
+    tokio::join!(warn_of_surprises(&host), erasing);
+}
+
+/// Says so whenever the manifest begins to have a `retain` that does not hold for threads.
+async fn warn_of_surprises(host: &Host) {
+    let mut last = None;
+    loop {
+        let surprise = surprise(&host.manifest());
+        if let Some(text) = surprise.filter(|_| surprise != last) {
+            tracing::warn!("{text}");
+        }
+        last = surprise;
+        sleep(CHECK_INTERVAL).await;
+    }
+}
+
+fn surprise(manifest: &Manifest) -> Option<&'static str> {
+    match (manifest.retain?, manifest.retain_threads) {
+        (_, None) => Some(
+            "`retain` erases flows, but threads stay in the memory with their messages; `retain_threads` erases idle threads",
+        ),
+        (flows, Some(threads)) => (threads < flows).then_some(
+            "`retain_threads` is shorter than `retain`, and also erases the flows of idle threads",
+        ),
+    }
+}
+
+async fn repeat(retained: Retained, host: &Arc<Host>, folder: &Path, turn: &Mutex<()>) {
+    let mut pause = SOON;
+    let (mut last, mut longest, mut has_failed) = (Instant::now(), SOON, false);
+    loop {
+        if has_failed {
+            back_off(&mut pause).await;
+        } else {
+            pause = SOON;
+            sleep(CHECK_INTERVAL).await;
+        }
+        let _turn = turn.lock().await;
+        let is_due =
+            |retain: &Duration| has_failed || last.elapsed() >= longest.min(*retain / COMPACTIONS);
+        if let Some(age) = retained.period(&host.manifest()).filter(is_due) {
+            let folder = folder.to_owned();
+            // An earlier host may have stopped between the two parts of a compaction.
+            let may_be_unfinished = has_failed || longest == SOON;
+            has_failed = !succeeds(host, async move |host| {
+                retained.erase(&host, &folder, age, may_be_unfinished).await
+            })
+            .await;
+            (last, longest) = (Instant::now(), INTERVAL_MAX);
+        }
+    }
+}
+
+/// Each try can send much data to a server that is nearly full, so the pauses grow.
+async fn back_off(pause: &mut Duration) {
+    sleep(*pause).await;
+    *pause = INTERVAL_MAX.min(*pause * 2);
+}
+
+/// Removes erased content from the places outside the segments. Returns the size of the removed blobs.
+///
+/// # Errors
+/// The disk or the server of a shared ledger has failed. Another call removes the rest.
+pub async fn finish(
+    ledger: &dyn Ledger,
+    memory: &Memory,
+    folder: &Path,
+) -> Result<u64, MemoryError> {
+    memory.scrub().await?;
+    ledger.scrub().await?;
+    Ok(remove_unnamed_blobs(folder)?)
+}
+
+/// Returns the number of erased bodies.
+async fn erase_older(ledger: &Arc<dyn Ledger>, before_ns: u64) -> Result<u64, MemoryError> {
+    let mut compaction = Compaction {
+        before_ns,
+        principal: "host".to_owned(),
+        dry_run: false,
+        from: None,
+    };
+    let mut bodies = 0;
+    loop {
+        let step = compact(ledger, &compaction).await?;
+        bodies += step.bodies;
+        compaction.from = step.next;
+        if step.next.is_none() {
+            return Ok(bodies);
+        }
+    }
+}
+
+/// Runs `work` on a thread that may block, and logs its failure.
+async fn succeeds(
+    host: &Arc<Host>,
+    work: impl AsyncFnOnce(Arc<Host>) -> Result<(), HostError> + Send + 'static,
+) -> bool {
+    let host = host.clone();
+    let result = tokio::task::spawn_blocking(move || Handle::current().block_on(work(host))).await;
+    if let Ok(Err(error)) = &result {
+        tracing::error!("{error}; the host tries again to erase old content");
+    }
+    matches!(result, Ok(Ok(())))
+}

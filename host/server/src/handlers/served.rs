@@ -1,0 +1,174 @@
+//! `/v1/http/TOPIC/…`: a request becomes the event of a `wasi:http` component, and the event that it emits becomes the response.
+
+mod request;
+mod response;
+
+pub(crate) use request::{
+    CREDENTIALS, TokenFollowsRedirects, remove_credentials, remove_headers_with,
+};
+
+use crate::error::RouteError;
+use crate::handlers::events::{self, Submitted};
+use crate::principal::{self, Access, DASHBOARD, Principal};
+use crate::state::HostState;
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::middleware::from_fn_with_state;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::any;
+use http::StatusCode;
+use manes_api::{ErrorCode, SubmitRequest};
+use manes_engine::content::event::Event;
+use manes_engine::content::http::{self as content, response_topic};
+use manes_policy::topic::Topic;
+use manes_runtime::manifest::Manifest;
+use manes_runtime::query;
+use request::Address;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The beginning of the addresses of components.
+pub(crate) const PATH: &str = "/v1/http/";
+/// The longest time for which a client waits.
+const WAIT_MAX: Duration = Duration::from_secs(300);
+/// The time after which a flow with several agents is first searched for its response.
+const FIRST_LOOK: Duration = Duration::from_millis(20);
+
+/// The route for all methods and paths of the components, which the OpenAPI file cannot describe.
+pub(crate) fn router(state: HostState) -> Router {
+    let serve = any(serve).layer(from_fn_with_state(Access::Topics, principal::admit));
+    Router::new()
+        .route("/v1/http/{*path}", serve)
+        .with_state(state)
+}
+
+async fn serve(
+    State(state): State<HostState>,
+    client: Principal,
+    request: Request,
+) -> Result<Response, RouteError> {
+    if &*client.name == DASHBOARD {
+        return Err(RouteError::new(
+            ErrorCode::Refused,
+            "components are served at the front door, which `manes up --listen` opens",
+        ));
+    }
+    let (head, body) = request.into_parts();
+    let address = Address::of(&head)?;
+    let topic = &address.topic;
+    client.check(&format!("submit events on {topic}"), |scopes| {
+        scopes.has_topic(topic)
+    })?;
+    let event = SubmitRequest {
+        id: events::idempotency_key(&head.headers)?,
+        topic: topic.to_string(),
+        to: None,
+        user: None,
+        thread: None,
+        content_type: "application/json".to_owned(),
+        data: request::data(&address, &head, body).await?,
+        wait_ms: None,
+    };
+    let agent = server(&state.host.manifest(), topic)?;
+    let advice = match event.id {
+        Some(_) => "a request with the same Idempotency-Key waits for it again",
+        None => "GET /v1/flows/FLOW shows its response later",
+    };
+    let submitted = events::record(&state.host, &client, event).await?;
+    let (host, receipt) = (&state.host, submitted.receipt);
+    let unfinished = |why: &str| {
+        let message = format!("flow {} {why}, and goes on; {advice}", receipt.flow.short());
+        (
+            StatusCode::GATEWAY_TIMEOUT,
+            RouteError::new(ErrorCode::TooSlow, message),
+        )
+            .into_response()
+    };
+    let look = || emitted(&state, &submitted, &agent, topic);
+    // Other agents can listen to the request or the response, and the client does not wait for them.
+    let early = async {
+        let mut pause = FIRST_LOOK;
+        loop {
+            sleep(pause).await;
+            if look().await.is_ok() {
+                break;
+            }
+            pause += pause / 2;
+        }
+    };
+    let answer = async {
+        let open = tokio::select! {
+            ended = host.flow_ended(&receipt) => ended.map(|()| None)?,
+            () = early, if has_listeners(&submitted, topic) => None,
+            Ok(()) = host.flow_needs_answer(&receipt) => Some("waits for people"),
+            () = sleep(WAIT_MAX) => Some("has not ended in time"),
+        };
+        match (look().await, open) {
+            (Err(_), Some(why)) => Ok(unfinished(why)),
+            (response, _) => response::for_client(response?, &address, &head),
+        }
+    };
+    Ok(([("manes-flow", receipt.flow.to_string())], answer.await).into_response())
+}
+
+/// The name of the agent that serves a topic.
+fn server(manifest: &Manifest, topic: &Topic) -> Result<String, RouteError> {
+    let mut servers = manifest.agent.iter().filter(|(_, agent)| {
+        agent.serve && agent.subscribe.iter().any(|pattern| pattern.matches(topic))
+    });
+    match (servers.next(), servers.next()) {
+        (Some((name, _)), None) => Ok(name.clone()),
+        (Some((one, _)), Some((other, _))) => Err(RouteError::new(
+            ErrorCode::Failed,
+            format!("both {one} and {other} serve {topic}; give each its own topic"),
+        )),
+        (None, _) => Err(RouteError::new(
+            ErrorCode::NotFound,
+            format!("no agent with `serve = true` subscribes to {topic}"),
+        )),
+    }
+}
+
+/// True if the flow may involve other agents than its server.
+fn has_listeners(submitted: &Submitted, topic: &Topic) -> bool {
+    submitted.known.as_ref().is_none_or(|known| {
+        let of_response = response_topic(topic.as_ref())
+            .parse()
+            .map_or(0, |topic| known.routes.subscribers(&topic).len());
+        known.routes.subscribers(topic).len() + of_response > 1
+    })
+}
+
+/// The response among the durable records of a flow.
+async fn emitted(
+    state: &HostState,
+    submitted: &Submitted,
+    agent: &str,
+    topic: &Topic,
+) -> Result<content::Response, RouteError> {
+    let topic = response_topic(topic.as_ref());
+    let (receipt, known, agent) = (submitted.receipt, submitted.known.clone(), agent.to_owned());
+    let read = move |ledger: &_| {
+        let record = match known {
+            Some(known) => query::gather_from(ledger, receipt.flow, receipt.index, known)?,
+            None => query::gather(ledger, receipt.flow)?,
+        };
+        let attempts = record.attempts.iter().filter(|attempt| {
+            attempt.agent() == agent && attempt.start.envelope.event == Some(receipt.key)
+        });
+        let response = attempts
+            .flat_map(|attempt| &attempt.emitted)
+            .find_map(|entry| {
+                let event = Event::from_record(&entry.envelope, entry.body.as_deref()?)
+                    .filter(|event| event.topic == topic)?;
+                serde_json::from_slice(event.content.data.as_bytes()).ok()
+            });
+        let why = || {
+            query::view(receipt.flow, &record)
+                .failure()
+                .unwrap_or_else(|| "the flow was cancelled, or its response was erased".to_owned())
+        };
+        response.ok_or_else(|| RouteError::new(ErrorCode::Failed, why()))
+    };
+    state.ledger.run(read).await
+}
