@@ -18,9 +18,10 @@
 
 use crate::running::WAIT_TIMEOUT;
 use anyhow::{Context as _, Result};
+use parking_lot::Mutex;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -109,11 +110,7 @@ impl TestServer {
     /// Returns all requests so far, as `METHOD path`.
     #[must_use]
     pub fn requests(&self) -> Vec<String> {
-        self.shared
-            .seen
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.shared.seen.lock().clone()
     }
 
     /// Waits until the server has received `count` requests. A record of the request in the ledger
@@ -141,11 +138,7 @@ impl TestServer {
     /// Returns the idempotency key of each request so far.
     #[must_use]
     pub fn keys(&self) -> Vec<Option<String>> {
-        self.shared
-            .keys
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.shared.keys.lock().clone()
     }
 
     /// Returns the number of connections so far, including connections without a request.
@@ -189,16 +182,8 @@ async fn serve(stream: TcpStream, shared: &ServerState) -> Result<()> {
             .headers
             .iter()
             .find(|(name, _)| name.eq_ignore_ascii_case("idempotency-key"));
-        shared
-            .keys
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(key.map(|(_, key)| key.clone()));
-        shared
-            .seen
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(line);
+        shared.keys.lock().push(key.map(|(_, key)| key.clone()));
+        shared.seen.lock().push(line);
         if !answer(&mut stream, &request, shared).await? {
             return Ok(());
         }

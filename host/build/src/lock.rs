@@ -1,8 +1,7 @@
 //! Locks a file, so that only one process at a time changes a folder.
 
 use anyhow::{Context as _, Result};
-use fs4::fs_std::FileExt as _;
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::time::Duration;
 
@@ -20,7 +19,10 @@ pub(crate) async fn lock(folder: &Path, report: impl Fn(&str)) -> Result<File> {
     std::fs::create_dir_all(folder).with_context(failed)?;
     let file = File::create(&path).with_context(failed)?;
     let mut is_reported = false;
-    while !file.try_lock_exclusive().with_context(failed)? {
+    while let Err(error) = file.try_lock() {
+        if let TryLockError::Error(error) = error {
+            return Err(error).with_context(failed);
+        }
         if !is_reported {
             report("waiting for another process that builds in this folder");
             is_reported = true;

@@ -3,11 +3,12 @@
 use crate::CloudError;
 use crate::crypto::Ring;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use reqsign_command_execute_tokio::TokioCommandExecute;
 use reqsign_core::{Context, Error, FileRead, HttpSend, Result, StaticEnv};
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// The time for a token server or a program to answer.
@@ -58,12 +59,7 @@ impl Machine {
 
     /// Adds the failure of a request to the error that it caused.
     pub(crate) fn explained(&self, error: CloudError) -> CloudError {
-        match self
-            .failure
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take()
-        {
+        match self.failure.lock().take() {
             Some(failure) => CloudError {
                 reason: format!("{} ({})", error.reason, failure.reason),
                 may_pass: error.may_pass || failure.may_pass,
@@ -142,7 +138,7 @@ struct Network {
 impl HttpSend for Network {
     async fn http_send(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>> {
         let response = self.send(request).await;
-        *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = match &response {
+        *self.failure.lock() = match &response {
             Ok(response) if response.status().is_success() => None,
             Ok(response) => {
                 let (status, body) = (

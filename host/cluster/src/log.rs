@@ -19,8 +19,9 @@ use manes_format::ids::Digest;
 use manes_ledger::{
     DerivedFiles, LedgerError, NextBlock, PendingCut, SharedLog, SharedLogError, StoredBlocks,
 };
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// How often a block is sent again because a stranger has written into the log meanwhile.
 const STRANGERS_MAX: u32 = 10;
@@ -191,7 +192,7 @@ impl LeaderLog {
 
 impl SharedLog for LeaderLog {
     fn append(&self, block: &[u8], next: NextBlock<'_>) -> Result<(), SharedLogError> {
-        let mut end = self.end.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut end = self.end.lock();
         let own = message::encode(&*self.server, block).map_err(unavailable);
         let appended = own.and_then(|own| self.append_after(&mut end, &own, next));
         if let Err(SharedLogError::Unavailable { .. }) = &appended {
@@ -204,7 +205,7 @@ impl SharedLog for LeaderLog {
     }
 
     fn check(&self, next: NextBlock<'_>) -> Result<(), SharedLogError> {
-        let mut end = self.end.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut end = self.end.lock();
         self.check_own(&end)?;
         self.look(&mut end, None, next)?;
         let checked = self.server.check_settings();
@@ -247,7 +248,7 @@ impl PendingCut for LeaderCut {
     fn commit(&mut self, blocks: StoredBlocks<'_>, next: NextBlock<'_>) -> Result<(), LedgerError> {
         let log = self.log.upgrade().ok_or(LedgerError::Closed)?;
         let anchor = self.cut.anchor(&*self.server, blocks).map_err(unfinished)?;
-        let mut end = log.end.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut end = log.end.lock();
         log.append_after(&mut end, &anchor, next)?;
         persist(|| self.server.purge(end.last)).map_err(unfinished)?;
         // Only a host that still leads may remove pieces.
@@ -264,7 +265,7 @@ impl PendingCut for LeaderCut {
 
 impl Drop for LeaderLog {
     fn drop(&mut self) {
-        let end = self.end.lock().unwrap_or_else(PoisonError::into_inner);
+        let end = self.end.lock();
         if end.blocks > 0 {
             self.store_position(&end);
         }

@@ -9,9 +9,10 @@ use crate::server::{HostInfo, HostObstacles, HostStatus, LeaderState, Presence, 
 use async_nats::{Client, Message, Subscriber};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -67,7 +68,7 @@ impl Roster {
     }
 
     pub(crate) fn own(&self) -> MutexGuard<'_, OwnEntry> {
-        self.own.lock().unwrap_or_else(PoisonError::into_inner)
+        self.own.lock()
     }
 
     fn subject(&self, last: &str) -> String {
@@ -231,10 +232,6 @@ pub(crate) struct Announcement {
 
 impl Presence for Announcement {
     fn pause(&self, time: Duration) -> Option<Bytes> {
-        self.notices
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .recv_timeout(time)
-            .ok()
+        self.notices.lock().recv_timeout(time).ok()
     }
 }

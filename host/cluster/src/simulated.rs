@@ -11,10 +11,11 @@ use crate::standby;
 use bytes::Bytes;
 use manes_format::ids::Digest;
 use manes_ledger::{EmbeddedLedger, RecordRanges};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Debug;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The fate of a message that a host appends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -150,7 +151,7 @@ impl SimulatedServer {
     }
 
     pub(crate) fn messages(&self) -> MutexGuard<'_, Messages> {
-        self.messages.lock().unwrap_or_else(PoisonError::into_inner)
+        self.messages.lock()
     }
 }
 
@@ -296,7 +297,7 @@ impl Presence for Announcement {}
 
 impl Drop for Announcement {
     fn drop(&mut self) {
-        let mut messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut messages = self.0.lock();
         let leaders = &mut messages.leaders;
         if let Some(place) = leaders
             .iter()

@@ -20,8 +20,9 @@ use manes_ledger::{
 };
 use manes_system::System;
 use manes_system::disk::RealDisk;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tempfile::TempDir;
 
 /// A host with a copy in a temporary folder.
@@ -119,7 +120,7 @@ struct QueuedFates(Mutex<VecDeque<Fate>>);
 
 impl Connection for QueuedFates {
     fn fate(&self) -> Fate {
-        self.0.lock().unwrap().pop_front().unwrap_or(Fate::Stored)
+        self.0.lock().pop_front().unwrap_or(Fate::Stored)
     }
 }
 
@@ -147,9 +148,9 @@ async fn lost_answers_and_lost_messages_change_nothing() {
         .into_iter()
         .enumerate()
     {
-        fates.0.lock().unwrap().extend([fate, fate]);
+        fates.0.lock().extend([fate, fate]);
         append(&leading, &[number as u8]).await.unwrap();
-        fates.0.lock().unwrap().clear();
+        fates.0.lock().clear();
     }
     assert_eq!(server.messages().log.len(), before + 3);
     leading.close().await.unwrap();

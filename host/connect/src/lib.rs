@@ -25,9 +25,3 @@ pub use address::Address;
 pub use broker::Broker;
 pub use policy::Resolver;
 pub use private::PrivateNetwork;
-
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

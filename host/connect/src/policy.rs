@@ -1,11 +1,10 @@
 //! Decides which names and addresses a program may use.
 
 use crate::address::{Address, Host};
-use crate::lock;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// How long the result of a lookup stays allowed. The next lookup may give other addresses.
@@ -58,7 +57,7 @@ impl Policy {
         let is_allowed =
             self.knows(to) || names.any(|(name, _)| self.resolve(name).is_some() && self.knows(to));
         if !is_allowed {
-            *lock(&self.refused) = Some(to.to_string());
+            *self.refused.lock() = Some(to.to_string());
         }
         is_allowed
     }
@@ -66,7 +65,7 @@ impl Policy {
     /// Looks up a name, or returns `None` if it is not allowed.
     pub(crate) fn resolve(&self, name: &str) -> Option<io::Result<Vec<IpAddr>>> {
         if self.names().all(|(other, _)| other != name) {
-            *lock(&self.refused) = Some(name.to_owned());
+            *self.refused.lock() = Some(name.to_owned());
             return None;
         }
         Some((self.resolver.lookup)(name).map(|found| {
@@ -76,7 +75,7 @@ impl Policy {
                 .map(IpAddr::to_canonical)
                 .filter(|ip| !ip.is_unspecified())
                 .collect();
-            let (mut resolved, now) = (lock(&self.resolved), now());
+            let (mut resolved, now) = (self.resolved.lock(), now());
             resolved.retain(|_, expiry| *expiry > now);
             for (_, port) in self.names().filter(|(other, _)| *other == name) {
                 resolved.extend(ips.iter().map(|ip| ((*ip, port), now + REMEMBERED)));
@@ -86,14 +85,16 @@ impl Policy {
     }
 
     pub(crate) fn last_refused(&self) -> Option<String> {
-        lock(&self.refused).clone()
+        self.refused.lock().clone()
     }
 
     fn knows(&self, to: SocketAddr) -> bool {
         let (ip, port) = (to.ip().to_canonical(), to.port());
         let host = Host::Ip(ip);
         self.allowed.contains(&Address { host, port })
-            || lock(&self.resolved)
+            || self
+                .resolved
+                .lock()
                 .get(&(ip, port))
                 .is_some_and(|expiry| *expiry > now())
     }

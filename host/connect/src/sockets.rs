@@ -3,13 +3,13 @@
 //! `pidfd_getfd` could fetch a socket when it is needed, but Docker's default profile refuses it.
 //! A copy must go when its connection starts, or the program could not close that connection.
 
-use crate::lock;
+use parking_lot::Mutex;
 use rustix::io::Errno;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::os::fd::OwnedFd;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// The broker does not see a program close a socket, so it forgets the oldest beyond this number.
 const KEPT: usize = 256;
@@ -22,13 +22,13 @@ impl Sockets {
         let Ok(file) = rustix::fs::fstat(&socket) else {
             return;
         };
-        let mut kept = lock(&self.0);
+        let mut kept = self.0.lock();
         kept.truncate(KEPT - 1);
         kept.push_front((file.st_ino, socket));
     }
 
     pub(crate) fn take(&self, inode: u64) -> Option<Arc<OwnedFd>> {
-        let mut kept = lock(&self.0);
+        let mut kept = self.0.lock();
         let index = kept.iter().position(|(other, _)| *other == inode)?;
         kept.remove(index).map(|(_, socket)| socket)
     }

@@ -1,11 +1,11 @@
 //! A bounded number of threads for work that waits on a socket. They end when there is none.
 
-use crate::lock;
+use parking_lot::Mutex;
 use rustix::io::{Errno, Result};
 use rustix::net::{Shutdown, shutdown};
 use std::collections::VecDeque;
 use std::os::fd::OwnedFd;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 const THREADS: usize = 64;
 const QUEUED: usize = 256;
@@ -37,7 +37,7 @@ impl Workers {
         socket: Arc<OwnedFd>,
         job: impl FnOnce(Arc<OwnedFd>) + Send + 'static,
     ) -> Result<()> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if state.queue.len() >= QUEUED {
             return Err(Errno::NOBUFS);
         }
@@ -60,7 +60,7 @@ impl Workers {
     }
 
     fn next(&self) -> Option<Job> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let job = state.queue.pop_front();
         if job.is_none() {
             state.threads -= 1;
@@ -70,7 +70,7 @@ impl Workers {
 
     /// Interrupts the threads. It does not wait for them, because nothing can interrupt a lookup.
     pub(crate) fn stop(&self) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.queue.clear();
         for socket in state.sockets.iter().filter_map(Weak::upgrade) {
             let _ = shutdown(socket, Shutdown::Both);

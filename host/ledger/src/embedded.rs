@@ -27,7 +27,7 @@ use manes_system::System;
 use manes_system::disk::MemoryDisk;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
@@ -345,11 +345,7 @@ impl Ledger for EmbeddedLedger {
             return Err(self.store.ended());
         }
         self.store.health.check()?;
-        let _guard = self
-            .store
-            .artifacts
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.store.artifacts.lock();
         if let Some(log) = self.shared_log()? {
             log.put_artifact(&Digest::of(bytes), bytes)?;
         }

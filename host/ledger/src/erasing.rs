@@ -33,7 +33,7 @@ use std::collections::HashSet;
 use std::io::ErrorKind::NotFound;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 /// The error for a segment that cannot be rewritten.
 const DAMAGED: &str =
@@ -123,11 +123,7 @@ impl LedgerWriter {
     /// Cuts the shared log, while no block or artifact is under way.
     pub(super) fn cut_log(&self, cut: &mut dyn PendingCut) -> Result<(), LedgerError> {
         self.store.health.check()?;
-        let _guard = self
-            .store
-            .artifacts
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.store.artifacts.lock();
         cut.commit(StoredBlocks(&self.store), NextBlock(self.chain.verifier()))
     }
 }

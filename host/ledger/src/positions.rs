@@ -12,8 +12,9 @@
 use crate::chain::frame_bytes_max;
 use crate::decoded::DecodedBlock;
 use manes_format::record::{Record, RecordKind};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::Arc;
 use tokio::sync::watch;
 
 /// Memory for the latest records. Records that are not durable stay in memory in any case.
@@ -91,7 +92,7 @@ impl RecordPositions {
     /// Hold this lock while a batch gets its positions and is sent to the writer, so that both
     /// happen in the same order.
     pub(super) fn next(&self) -> MutexGuard<'_, NextPosition> {
-        self.next.lock().unwrap_or_else(PoisonError::into_inner)
+        self.next.lock()
     }
 
     /// Assigns positions to `records`, if there is reserved space for them. With `quietly`, this
@@ -168,7 +169,7 @@ impl RecordPositions {
     /// Stops assigning positions, and drops the records that cannot become durable any more.
     pub(super) fn close(&self, durable: u64) {
         self.next().ordered = None;
-        let mut recent = self.recent.write().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.recent.write();
         while recent
             .batches
             .back()
@@ -181,7 +182,7 @@ impl RecordPositions {
     /// Keeps the next records in memory. They are durable or have just got their positions.
     pub(super) fn remember(&self, batch: Arc<DecodedBlock>, durable: u64) {
         let cost = batch.cost_bytes();
-        let mut recent = self.recent.write().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.recent.write();
         recent.bytes += cost;
         recent.batches.push_back((batch, cost));
         while recent.bytes > RECENT_BYTES_MAX
@@ -197,7 +198,7 @@ impl RecordPositions {
 
     /// Frees the memory of durable records, which can be read from the disk.
     pub(super) fn free_memory(&self, durable: u64) {
-        let mut recent = self.recent.write().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.recent.write();
         while recent
             .batches
             .front()
@@ -210,7 +211,7 @@ impl RecordPositions {
 
     /// The batch that contains the record at `index`, if it is in memory.
     pub(super) fn find(&self, index: u64) -> Option<Arc<DecodedBlock>> {
-        let recent = self.recent.read().unwrap_or_else(PoisonError::into_inner);
+        let recent = self.recent.read();
         // Most readers want one of the newest batches, and a binary search would load many old ones into the cache.
         let mut newest = recent.batches.iter().rev().take(NEWEST_BATCHES);
         let (batch, _) = newest.find(|(batch, _)| batch.first <= index).or_else(|| {

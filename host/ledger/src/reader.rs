@@ -18,9 +18,10 @@ use manes_format::ids::{Digest, LedgerId};
 use manes_format::verify::ChainVerifier;
 use manes_system::disk::read_if_exists;
 use manes_system::disk::{Disk, RealDisk};
+use parking_lot::{Mutex, MutexGuard};
 use std::io::ErrorKind::NotFound;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Read-only access to a ledger's folder.
 #[derive(Debug)]
@@ -103,7 +104,7 @@ impl LedgerReader {
     }
 
     fn state(&self) -> MutexGuard<'_, ReaderState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Reads and verifies new blocks. Returns the number of records.

@@ -22,10 +22,11 @@ use manes_format::record::{Commitment, Envelope};
 use manes_format::segment::Frames;
 use manes_system::disk::read_if_exists;
 use manes_system::disk::{OpenMode, read_range};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use std::ops::Range;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 
 /// Number of entries that are read at a time.
 const WINDOW: usize = 1024;
@@ -65,7 +66,7 @@ impl BlockStore {
     }
 
     fn index(&self) -> RwLockReadGuard<'_, LedgerIndex> {
-        self.index.read().unwrap_or_else(PoisonError::into_inner)
+        self.index.read()
     }
 
     /// Adds a durable block with the envelopes of its records.
@@ -75,18 +76,12 @@ impl BlockStore {
         hash: Digest,
         envelopes: impl IntoIterator<Item = &'a Envelope>,
     ) {
-        self.index
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(place, hash, envelopes);
+        self.index.write().push(place, hash, envelopes);
     }
 
     /// Adds a block that a scan has verified.
     pub(super) fn found(&self, found: &ScannedBlock) {
-        self.index
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .found(found);
+        self.index.write().found(found);
     }
 
     /// Calls `keep` with the part of the index that is stored for the next start, if this ledger
@@ -106,7 +101,7 @@ impl BlockStore {
     /// Frees the memory of the latest records. The writer calls this while no new records arrive.
     pub(super) fn free_memory(&self) {
         self.places.free_memory(self.records());
-        *self.cache.lock().unwrap_or_else(PoisonError::into_inner) = BlockCache::default();
+        *self.cache.lock() = BlockCache::default();
     }
 
     /// Positions of the durable records that match the query, in ascending order.
@@ -222,19 +217,12 @@ impl BlockStore {
         let derived = index.saved_part().map(|(derived, _)| derived.clone());
         drop(index);
         let Some(part) = closed else {
-            return self
-                .index
-                .write()
-                .unwrap_or_else(PoisonError::into_inner)
-                .set_last_places(segment, &blocks);
+            return self.index.write().set_last_places(segment, &blocks);
         };
         if let Some(derived) = derived {
             derived.save(&moved_name(segment), &blocks);
         }
-        self.cache
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .put_places(part.with_places(blocks));
+        self.cache.lock().put_places(part.with_places(blocks));
     }
 
     pub(super) fn find(&self, record: u64) -> Result<Option<LocatedBlock>, LedgerError> {
@@ -242,11 +230,7 @@ impl BlockStore {
         let holder = self.index().find(record);
         match holder {
             Some(IndexEntry::Open(located)) => Ok(Some(located)),
-            Some(IndexEntry::Closed(part)) => self
-                .cache
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .locate(&part, record),
+            Some(IndexEntry::Closed(part)) => self.cache.lock().locate(&part, record),
             None => Ok(None),
         }
     }
@@ -295,20 +279,12 @@ impl BlockStore {
     }
 
     fn decoded(&self, located: &LocatedBlock) -> Result<Arc<DecodedBlock>, LedgerError> {
-        let cached = self
-            .cache
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(located.number);
+        let cached = self.cache.lock().get(located.number);
         if let Some(block) = cached {
             return Ok(block);
         }
         let block = Arc::new(self.prove(self.load(located)?, located)?);
-        let _displaced = self
-            .cache
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .put(located.number, block.clone());
+        let _displaced = self.cache.lock().put(located.number, block.clone());
         Ok(block)
     }
 

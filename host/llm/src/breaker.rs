@@ -1,6 +1,6 @@
 //! Stops requests to an endpoint that fails again and again.
 
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -28,7 +28,7 @@ impl Breaker {
     /// # Errors
     /// The reason of the last failure.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         match state.paused_until {
             Some(until) if Instant::now() < until => Err(state.reason.clone()),
             Some(_) => {
@@ -40,12 +40,12 @@ impl Breaker {
     }
 
     pub(crate) fn succeeded(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = BreakerState::default();
+        *self.0.lock() = BreakerState::default();
     }
 
     /// Counts a failure. Returns true if the endpoint gets no requests now.
     pub(crate) fn failed(&self, reason: &str) -> bool {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         reason.clone_into(&mut state.reason);
         state.failures += 1;
         if state.failures >= FAILURES_MAX {

@@ -22,8 +22,9 @@ use crate::types::Request;
 use connection::Connection;
 use manes_engine::provider::renewable::Renewable;
 use manes_manifest::ModelSection;
+use parking_lot::Mutex;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Number of characters that an error repeats of a server's message.
 const MESSAGE_CHARS_MAX: usize = 400;
@@ -81,7 +82,7 @@ impl Endpoint {
             Some((format, second)) if guests == Some(*format) => second,
             _ => &self.dialect,
         };
-        let known = *remembered.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = *remembered.lock();
         let mut dialect = known;
         let (mut used, mut may_renew) = (self.connection.credentials.get(), true);
         let fitted = fitting.applied(request);
@@ -141,8 +142,7 @@ impl Endpoint {
                             .relayed
                             .as_ref()
                             .is_some_and(|relayed| relayed.effort.is_some());
-                        *remembered.lock().unwrap_or_else(PoisonError::into_inner) =
-                            dialect.lasting(known, has_own_effort);
+                        *remembered.lock() = dialect.lasting(known, has_own_effort);
                     }
                     return Ok(answer);
                 }

@@ -23,10 +23,10 @@ use manes_engine::scheduling::gate::{Gate, GatePass};
 use manes_engine::shared::spending::{Allowance, CallCost};
 use manes_format::ids::Digest;
 use manes_manifest::{ModelPrice, ModelSection};
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -137,11 +137,7 @@ enum NoReply {
 impl ModelCall<'_> {
     /// The losses with which a model has answered before.
     fn known_fitting(&self, model: &Model) -> Option<Fitting> {
-        self.fittings
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(&model.name)
-            .cloned()
+        self.fittings.lock().get(&model.name).cloned()
     }
 
     /// Notes the losses with which a model has answered. Later calls of the attempt begin with them.
@@ -149,7 +145,7 @@ impl ModelCall<'_> {
         fitting.answered();
         self.losses = fitting.losses(request);
         if self.losses.is_some() && fitting.follows_refusal() {
-            let mut known = self.fittings.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut known = self.fittings.lock();
             if known.insert(model.name.clone(), fitting.clone()).is_none() {
                 tracing::warn!(
                     target: "manes::manifest",

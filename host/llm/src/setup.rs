@@ -24,10 +24,11 @@ use manes_policy::budget::Budgets;
 use manes_policy::classifier::{DEFAULT_MODEL, MODELS};
 use manes_policy::function::unversioned;
 use manes_policy::grants::{EffectClaims, Grants};
+use parking_lot::Mutex;
 use reqwest::header::HeaderName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The contract.
@@ -172,7 +173,7 @@ impl ModelFactory {
             tracing::warn!(target: "manes::manifest", "{warning}");
         }
         let version = Digest(hash("models", &[identity.join("\n").as_bytes()]));
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         let is_same = |known: &&CreatedModels| {
             known.capability.version == version
                 && known.settings == settings

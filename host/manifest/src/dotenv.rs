@@ -4,9 +4,9 @@ mod loss;
 
 use crate::text_file;
 use loss::Loss;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
 /// The `.env` of a folder, or else its `.env.local`, which projects on Next.js have instead.
 #[must_use]
@@ -78,7 +78,7 @@ impl Entry {
         static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
         if let Some(Loss::Certain(why) | Loss::Possible(why)) = self.loss {
             let message = self.message(file, name, why);
-            let mut warned = WARNED.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut warned = WARNED.lock();
             if warned.insert(message.clone()) {
                 tracing::warn!(target: "manes::manifest", "{message}");
             }

@@ -10,9 +10,10 @@ use manes_format::ids::{Digest, hash};
 use manes_manifest::Manifest;
 use manes_manifest::NativeCapabilities;
 use manes_policy::grants::Grants;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Keeps the connections to MCP servers, as long as their sections in the manifest stay the same.
 #[derive(Debug, Default)]
@@ -65,7 +66,7 @@ impl McpFactory {
         let new = Connections::new(manifest, name, section, self.home.as_deref())?;
         let accepted = AcceptedTools::of(manifest)?;
         let known = {
-            let open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+            let open = self.open.lock();
             open.get(name).cloned()
         };
         let known = known.filter(|known| known.is_like(&new));
@@ -97,7 +98,7 @@ impl McpFactory {
             .with_digest(Digest(hash("mcp", &[name.as_bytes(), &identity])))
             .with_effects(reading_tools(&section.reads).with_idempotent(section.repeats.clone()))
             .with_gate(connections.shared.gate.clone());
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         open.insert(name.to_owned(), connections);
         Ok(Arc::new(capability))
     }
@@ -130,7 +131,7 @@ impl McpFactory {
 
     /// Ends all servers that this process has started.
     pub async fn close(&self) {
-        let open = std::mem::take(&mut *self.open.lock().unwrap_or_else(PoisonError::into_inner));
+        let open = std::mem::take(&mut *self.open.lock());
         let closing = open.values().map(|server| server.close());
         futures_util::future::join_all(closing).await;
     }
@@ -161,7 +162,7 @@ impl NativeCapabilities for McpFactory {
         _imports: &'a BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
         // Running attempts may still use a removed server. It ends with the last of them.
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         open.retain(|name, _| manifest.mcp.contains_key(name));
         drop(open);
         Box::pin(async move {

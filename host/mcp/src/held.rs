@@ -2,9 +2,10 @@
 
 use crate::connection::SentCall;
 use manes_format::ids::Digest;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value as Json;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// The number of held calls of one server. Each occupies a process or a session.
@@ -28,7 +29,7 @@ impl std::fmt::Debug for HeldCalls {
 
 impl HeldCalls {
     fn calls(&self) -> MutexGuard<'_, VecDeque<HeldCall>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Adds a call, and gives up the oldest one if there are too many. Its question stays open, as after a restart.

@@ -9,8 +9,9 @@ use manes_engine::limits::Limits;
 use manes_engine::scheduling::capacity::{Capacity, ProcessMemory};
 use manes_manifest::SecretValue;
 use manes_process::{Arrival, Life, Usage};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{
     AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _,
@@ -129,7 +130,8 @@ impl Process {
     /// Notes the number that a request has in the record.
     pub(crate) fn expect(&mut self, number: u64, reply: Reply) {
         self.replies.insert(number, reply);
-        lock(&self.watch)
+        self.watch
+            .lock()
             .iter_mut()
             .for_each(|watch| watch.starting = None);
     }
@@ -163,7 +165,8 @@ impl Process {
     pub(crate) fn quiet(&self, time: Duration) -> impl Future<Output = ()> + use<> {
         let watch = self.watch.clone();
         let busy_after = move |since| {
-            lock(&watch)
+            watch
+                .lock()
                 .as_ref()
                 .map(|watch| watch.busy_at)
                 .filter(|at| *at > since)
@@ -180,17 +183,15 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        if let Some(watch) = lock(&self.watch)
+        if let Some(watch) = self
+            .watch
+            .lock()
             .take()
             .filter(|watch| watch.peak_bytes > 0)
         {
             watch.site.learn(watch.peak_bytes);
         }
     }
-}
-
-fn lock(watch: &Mutex<Option<Watch>>) -> MutexGuard<'_, Option<Watch>> {
-    watch.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Watch {
@@ -212,7 +213,8 @@ impl Watch {
 async fn enforce(watch: Arc<Mutex<Option<Watch>>>, memory_mib: u32, reporter: Reporter) {
     let (what, advice) = loop {
         sleep(MEASURING_INTERVAL).await;
-        let usage = lock(&watch)
+        let usage = watch
+            .lock()
             .as_mut()
             .map(Watch::measure)
             .unwrap_or_default();
@@ -233,7 +235,7 @@ async fn enforce(watch: Arc<Mutex<Option<Watch>>>, memory_mib: u32, reporter: Re
             );
         }
     };
-    lock(&watch).take();
+    watch.lock().take();
     reporter
         .send(News::Failed(AbortReason::Limit { what, advice }))
         .await;

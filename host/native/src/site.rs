@@ -5,10 +5,11 @@ use crate::authority::Authority;
 use manes_engine::content::native::BuiltProgram;
 use manes_format::ids::Digest;
 use manes_process::{Cells, Layout, unpack};
+use parking_lot::{Mutex, MutexGuard};
 use std::error::Error;
 use std::num::NonZero;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Arc, Once};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
@@ -114,7 +115,7 @@ impl Site {
 }
 
 fn sites() -> MutexGuard<'static, Vec<Known>> {
-    SITES.lock().unwrap_or_else(PoisonError::into_inner)
+    SITES.lock()
 }
 
 fn sweep() {

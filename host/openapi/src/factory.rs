@@ -13,9 +13,10 @@ use manes_engine::scheduling::gate::Gate;
 use manes_manifest::did_you_mean::suggest;
 use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, NativeCapabilities, OpenApiSection};
 use manes_policy::wildcard::matches_text;
+use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The least time for which calls wait behind a rate limit. Most limits count the requests of a minute.
@@ -35,7 +36,7 @@ struct Api {
 
 impl OpenApiFactory {
     fn gate(&self, name: &str, section: &OpenApiSection) -> Gate {
-        let mut gates = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut gates = self.0.lock();
         gates.retain(|known, (before, _)| known != name || before == section);
         let most = section.concurrency.unwrap_or(MCP_CONCURRENCY_DEFAULT);
         let patience = Duration::from_secs(section.timeout_s.max(PATIENCE_MIN_S));

@@ -8,9 +8,10 @@ use manes_engine::provider::renewable::Renewable;
 use manes_engine::scheduling::gate::Gate;
 use manes_manifest::{OutsideSection, SecretValue, outside_name};
 use manes_process::{Confinement, Launch, Network, installed, unpack};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
+use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
@@ -127,7 +128,7 @@ impl Pool {
 }
 
 fn lock(idle: &Idle) -> MutexGuard<'_, Vec<(Process, Instant)>> {
-    idle.lock().unwrap_or_else(PoisonError::into_inner)
+    idle.lock()
 }
 
 async fn sweep(idle: Weak<Idle>) {

@@ -13,10 +13,11 @@ use manes_ledger::records::Records;
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
 use manes_memory::{BASELINES, Memory, MemoryError};
 use manes_policy::function::FunctionId;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Number of attempts that are compared with the baseline.
 const WINDOW: usize = 50;
@@ -273,7 +274,7 @@ impl Behaviors {
 
     /// The traits of the attempts with these ends. Only new ones are read from the ledger.
     async fn traits(&self, agent: &str, ends: Vec<u64>) -> Result<Vec<Traits>, LedgerError> {
-        let lock = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || self.known.lock();
         let mut known = lock().get(agent).cloned().unwrap_or_default();
         known.retain(|end, _| ends.contains(end));
         let missing = ends.iter().copied().filter(|end| !known.contains_key(end));

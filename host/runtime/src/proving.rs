@@ -14,9 +14,10 @@ use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, LedgerReader};
 use manes_system::System;
 use manes_system::disk::RealDisk;
+use parking_lot::Mutex;
 use std::fmt::Display;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -72,7 +73,7 @@ impl TaskReplayer {
         if attempts.is_empty() {
             return Err(impossible(&"the records have no attempt of these tasks"));
         }
-        let mut kept = lock(&self.replayer);
+        let mut kept = self.replayer.lock();
         let replayer = match &mut *kept {
             Some(replayer) => replayer,
             None => {
@@ -96,10 +97,6 @@ impl TaskReplayer {
 
 fn impossible(why: &dyn Display) -> ProofError {
     ProofError::Impossible(why.to_string())
-}
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Proves tasks from the copy of the ledger on a host that does not lead.
@@ -141,7 +138,7 @@ impl CopyProver {
 
 impl TaskProver for CopyProver {
     fn prove(&self, tasks: &ProvenTasks) -> Result<SignedProof, ProofError> {
-        let mut kept = lock(&self.copy);
+        let mut kept = self.copy.lock();
         let copy = match &mut *kept {
             Some(copy) => copy,
             None => {

@@ -2,8 +2,9 @@
 
 use manes_format::ids::FlowId;
 use manes_runtime::host::{Host, SubmissionReceipt};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// For each flow, the client and the id of its request.
 #[derive(Debug, Clone, Default)]
@@ -11,7 +12,7 @@ pub(crate) struct McpCalls(Arc<Mutex<HashMap<FlowId, String>>>);
 
 impl McpCalls {
     fn locked(&self) -> MutexGuard<'_, HashMap<FlowId, String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Keeps a call until its flow ends, because a client may close the response before it sends the notification.

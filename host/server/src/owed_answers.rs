@@ -1,8 +1,9 @@
 //! The answers that were still open when a page fetched its chat. The page asks for their streams next, and they may end before.
 
 use manes_format::ids::FlowId;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -23,7 +24,7 @@ struct Owed {
 
 impl OwedAnswers {
     fn all(&self) -> MutexGuard<'_, HashMap<FlowId, Owed>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Notes that a page has got a message without its answer.

@@ -5,10 +5,11 @@ use manes_engine::content::turn::TurnMark;
 use manes_format::ids::{Digest, UserId};
 use manes_ledger::{Ledger, LedgerError, RecordQuery, Tag};
 use manes_runtime::host::{Host, HostError, SubmissionReceipt};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::json;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{OnceCell, SetOnce};
 use tokio::task::spawn_blocking;
@@ -63,7 +64,7 @@ impl Outcome {
 
 impl Requests {
     fn recent(&self) -> MutexGuard<'_, Recent> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
+        self.recent.lock()
     }
 
     /// Returns the try whose place it takes.

@@ -5,8 +5,9 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
 use http::Method;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// The queries of one token that read the ledger at the same time. Further ones wait.
@@ -18,7 +19,7 @@ const STREAM_READS_MAX: usize = 8;
 pub(crate) type Turns = Arc<Mutex<HashMap<String, [Arc<Semaphore>; 2]>>>;
 
 fn of(turns: &Turns, token: &str) -> [Arc<Semaphore>; 2] {
-    let mut all = turns.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut all = turns.lock();
     // Each user who signs in has a token.
     if all.len() == all.capacity() {
         all.retain(|_, own| own.iter().any(|turns| Arc::strong_count(turns) > 1));

@@ -4,8 +4,9 @@
 use manes_format::ids::{ActivationId, FlowId};
 use manes_format::record::{Envelope, RecordKind};
 use manes_ledger::Ledger;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Arc, Once};
 use tokio::sync::{Notify, watch};
 
 /// Number of records that are read together.
@@ -57,10 +58,7 @@ impl Watches {
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        self.0
-            .waiting
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.0.waiting.lock()
     }
 
     /// Begins to watch. The caller has to read the records that are durable by now itself.

@@ -6,10 +6,11 @@ use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
 use manes_runtime::activation;
 use manes_system::os::resident_bytes;
+use parking_lot::Mutex;
 use prometheus_client::encoding::text;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -22,10 +23,7 @@ pub struct MetricsPage {
 impl MetricsPage {
     /// Also shows these metrics, for as long as they exist.
     pub fn show(&self, metrics: &Arc<Metrics>) {
-        *self
-            .of_leader
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(metrics);
+        *self.of_leader.lock() = Arc::downgrade(metrics);
     }
 
     /// Answers requests for `/metrics`.
@@ -35,11 +33,7 @@ impl MetricsPage {
     }
 
     async fn text(&self) -> String {
-        let of_leader = self
-            .of_leader
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .upgrade();
+        let of_leader = self.of_leader.lock().upgrade();
         let mut own = Registry::default();
         for (name, help, value) in [
             (

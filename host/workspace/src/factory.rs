@@ -13,10 +13,11 @@ use manes_engine::providers::tool_source::{
 use manes_format::ids::UserId;
 use manes_ledger::Ledger;
 use manes_manifest::{Manifest, NativeCapabilities};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -49,7 +50,7 @@ impl Workspaces {
     }
 
     fn server(&self, manifest: &Manifest, name: &str) -> Result<Arc<dyn ProviderFactory>, String> {
-        let mut sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sites = self.sites.lock();
         let is_same = |site: &&Arc<Site>| {
             manifest.workspace.get(name) == Some(&site.section)
                 && site.readable == manifest.readable_in_workspace(name)

@@ -4,7 +4,8 @@ use crate::history::Line;
 use crate::sandbox::Sandbox;
 use crate::site::Site;
 use manes_format::ids::{FlowId, UserId};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 const ROUND: Duration = Duration::from_secs(30);
@@ -52,7 +53,7 @@ impl Seats {
     }
 
     fn all(&self) -> MutexGuard<'_, Vec<Seat>> {
-        self.all.lock().unwrap_or_else(PoisonError::into_inner)
+        self.all.lock()
     }
 
     /// Freeing files takes time, so it happens outside of the lock.

@@ -2,11 +2,12 @@
 
 use super::TestGround;
 use anyhow::{Context as _, Result, bail, ensure};
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -210,11 +211,7 @@ impl HostProcess {
             clean = matches!(timeout(STOP, self.child.wait()).await, Ok(Ok(status)) if status.success());
         }
         self.kill().await;
-        let controls = self
-            .heard
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .controls;
+        let controls = self.heard.lock().controls;
         HostExit {
             clean,
             stderr_end: self.words(),
@@ -228,15 +225,9 @@ impl HostProcess {
     }
 
     fn words(&self) -> String {
-        String::from_utf8_lossy(
-            &self
-                .heard
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .last,
-        )
-        .trim()
-        .to_owned()
+        String::from_utf8_lossy(&self.heard.lock().last)
+            .trim()
+            .to_owned()
     }
 }
 
@@ -267,7 +258,7 @@ async fn read_stderr(mut from: impl AsyncRead + Unpin, heard: Arc<Mutex<HostOutp
     let mut bytes = vec![0; 64 * 1024];
     while let Ok(count @ 1..) = from.read(&mut bytes).await {
         let new = &bytes[..count];
-        let mut heard = heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut heard = heard.lock();
         heard.controls |= new
             .iter()
             .any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace());

@@ -7,9 +7,10 @@ use manes_engine::content::event::{EventContent, EventData};
 use manes_format::ids::EventKey;
 use manes_ledger::{KeyChange, LedgerError};
 use manes_runtime::host::{Host, HostError, Submission};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The timeout for a flow, in simulated time. No flow takes longer, even with retries and with
@@ -151,19 +152,11 @@ pub(super) async fn client(
             Err(error) => bail!("{} was refused: {error}", job.id),
         }
     };
-    clients
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .acked
-        .insert(job.id.clone());
+    clients.lock().acked.insert(job.id.clone());
     machine.visit_or_hang(CutPoint::AckAfter).await;
     let ended = tokio::time::timeout(GUARD, host.flow_ended(&submitted)).await;
     ended.map_err(|_| anyhow!("the flow of {} does not end", job.id))??;
-    clients
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .ended
-        .insert(job.id);
+    clients.lock().ended.insert(job.id);
     Ok(())
 }
 
@@ -180,11 +173,7 @@ pub(super) async fn keeper(
     let ledger = host.ledger().clone();
     if let Some(id) = cancels {
         let flow = EventKey::external(&ledger.id(), "client/sim", "client/sim", &id).flow();
-        clients
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .cancelled
-            .insert(id);
+        clients.lock().cancelled.insert(id);
         match host.cancel(flow, "client/sim").await {
             // The flow has ended already, or its event was not submitted yet.
             Ok(()) | Err(HostError::Ended { .. }) => {}
@@ -210,7 +199,7 @@ pub(super) async fn keeper(
         .nth(1)
         .and_then(|line| line.parse().ok())
         .context("the checkpoint has no size")?;
-    let mut clients = clients.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut clients = clients.lock();
     clients.head = clients.head.max(size);
     Ok(())
 }

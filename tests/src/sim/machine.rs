@@ -1,8 +1,9 @@
 //! A machine that is cut off at a given point: at the n-th visit to it, or never.
 
 use anyhow::Result;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Notify;
 
 /// A point at which a machine can be cut off. *Before* means before the step has any effect.
@@ -102,7 +103,7 @@ pub struct Machine {
 
 impl Machine {
     fn state(&self) -> MutexGuard<'_, MachineState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Switches the machine on. `plan` says where it is cut off, and after how many visits.

@@ -20,9 +20,10 @@ use manes_ledger::{EmbeddedLedger, Ledger, LedgerOptions, OpenError, RollbackPol
 use manes_runtime::host::{Host, PreparedManifest};
 use manes_runtime::manifest::Manifest;
 use manes_system::System;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// Small, so that most runs reach a second segment.
@@ -446,8 +447,8 @@ impl Sim {
         Ok(())
     }
 
-    pub(super) fn clients(&self) -> std::sync::MutexGuard<'_, ClientKnowledge> {
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn clients(&self) -> parking_lot::MutexGuard<'_, ClientKnowledge> {
+        self.clients.lock()
     }
 
     fn digest(&self) -> Digest {

@@ -15,8 +15,9 @@ use manes_format::verify::KEY_ENROLLED;
 use manes_ledger::keystore::Keystore;
 use manes_ledger::{EmbeddedLedger, KeyChange, Ledger as _};
 use manes_system::System;
+use parking_lot::Mutex;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The percentage of messages that are lost, and the percentage of lost answers.
 const LOST: usize = 5;
@@ -43,7 +44,7 @@ impl Connection for SimConnection {
         if self.machine.visit(CutPoint::PublishAfter) {
             return Fate::AnswerLost;
         }
-        let mut seed = self.seed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seed = self.seed.lock();
         match seed.below(100) {
             lost if lost < LOST => Fate::Lost,
             lost if lost < 2 * LOST => Fate::AnswerLost,

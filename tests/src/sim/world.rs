@@ -3,9 +3,10 @@
 use super::machine::{CutPoint, Machine};
 use crate::Seed;
 use manes_system::{Entropy, Network, NetworkFuture, StillClock, Stream, System};
+use parking_lot::{Mutex, MutexGuard};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
 
@@ -14,7 +15,7 @@ struct SimEntropy(Mutex<Seed>);
 
 impl Entropy for SimEntropy {
     fn fill(&self, out: &mut [u8]) {
-        let mut seed = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seed = self.0.lock();
         for piece in out.chunks_mut(8) {
             piece.copy_from_slice(&seed.number().to_le_bytes()[..piece.len()]);
         }
@@ -71,18 +72,13 @@ impl SimNet {
     /// Returns the requests that the server has carried out, in order.
     #[must_use]
     pub fn effects(&self) -> Vec<ServerEffect> {
-        self.0
-            .effects
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.0.effects.lock().clone()
     }
 }
 
 impl SimServer {
     fn draw(&self, below: usize) -> usize {
-        let mut seed: MutexGuard<'_, Seed> =
-            self.seed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seed: MutexGuard<'_, Seed> = self.seed.lock();
         seed.below(below)
     }
 
@@ -113,10 +109,7 @@ impl SimServer {
             .lines()
             .find_map(|line| line.strip_prefix("idempotency-key: "))
             .map(str::to_owned);
-        self.effects
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(ServerEffect { line, key });
+        self.effects.lock().push(ServerEffect { line, key });
         self.machine.visit_or_hang(CutPoint::EffectAfter).await;
         if fate < 2 * self.failing {
             return Ok(());

@@ -17,9 +17,9 @@ mod payments;
 mod syncs;
 
 use manes_tests::sim::{CutPoint, SimOutcome, SimPlan, simulate};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// The number of seeds in a normal run. They are a part of those of a long run, and rotate with the commit.
 const SEEDS: u64 = 100;
@@ -82,13 +82,13 @@ fn check(points: &[CutPoint], run: impl Fn(u64) -> anyhow::Result<SimOutcome> + 
     let hits: Mutex<BTreeMap<CutPoint, u64>> = Mutex::default();
     let run_seed = |seed| match run(seed) {
         Ok(outcome) => {
-            let mut hits = hits.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut hits = hits.lock();
             for (point, times) in outcome.hits {
                 *hits.entry(point).or_default() += times;
             }
         }
         Err(error) => {
-            let mut failed = failed.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut failed = failed.lock();
             failed.insert(seed, format!("{error:#}"));
         }
     };
@@ -98,7 +98,7 @@ fn check(points: &[CutPoint], run: impl Fn(u64) -> anyhow::Result<SimOutcome> + 
     let places = points.len() as u64;
     each(0..if is_one_seed { 0 } else { places }, |place| {
         let is_rare = |_: &u64| {
-            let hits = hits.lock().unwrap_or_else(PoisonError::into_inner);
+            let hits = hits.lock();
             hits.get(&points[place as usize]) < Some(&CUTS)
         };
         let aimed = (seeds().end..).filter(|seed| seed % places == place);
@@ -107,8 +107,8 @@ fn check(points: &[CutPoint], run: impl Fn(u64) -> anyhow::Result<SimOutcome> + 
             .take_while(is_rare)
             .for_each(run_seed);
     });
-    let failed = failed.into_inner().unwrap_or_default();
-    let hits = hits.into_inner().unwrap_or_default();
+    let failed = failed.into_inner();
+    let hits = hits.into_inner();
     let list = failed
         .iter()
         .take(20)

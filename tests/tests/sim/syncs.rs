@@ -4,9 +4,9 @@
 
 use super::each;
 use manes_tests::sim::{CutPoint, DiskOperation, Interruption, OmittedSync, SimPlan, simulate};
+use parking_lot::Mutex;
 use std::fs;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
 /// Selects the syncs to test, by a part of their description. All are tested by default.
 const ONLY: &str = "MANES_SYNC";
@@ -243,14 +243,11 @@ fn every_omitted_sync_is_noticed() {
                 let problem = format!(
                     "{what}: the sync was omitted {left_out} times in {SEEDS} seeds, but no run failed"
                 );
-                missed
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .push(problem);
+                missed.lock().push(problem);
             }
         }
     });
-    let missed = missed.into_inner().unwrap_or_default();
+    let missed = missed.into_inner();
     assert!(missed.is_empty(), "{}", missed.join("\n"));
 }
 

@@ -14,8 +14,9 @@ use async_nats::connection::State;
 use async_nats::jetstream::context::GetStreamErrorKind;
 use async_nats::jetstream::stream::Stream;
 use async_nats::jetstream::{Context, ErrorCode};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Arc, Once};
 use std::thread;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -51,7 +52,7 @@ impl StreamWatch {
     }
 
     fn findings(&self) -> MutexGuard<'_, BTreeMap<&'static str, Findings>> {
-        self.findings.lock().unwrap_or_else(PoisonError::into_inner)
+        self.findings.lock()
     }
 
     async fn refresh(&self) {

@@ -98,11 +98,11 @@ async fn a_later_erasure_replaces_only_its_pieces_even_if_it_is_interrupted() {
         keep_one_and_erase_one(&leading).await;
         let before = server.pieces().unwrap();
         erase(&leading, kept + 1).await;
-        *fates.0.lock().unwrap() = [vec![Fate::Stored; requests], vec![Fate::Lost; 100]]
+        *fates.0.lock() = [vec![Fate::Stored; requests], vec![Fate::Lost; 100]]
             .concat()
             .into();
         let is_done = leading.scrub().await.is_ok();
-        fates.0.lock().unwrap().clear();
+        fates.0.lock().clear();
         assert_eq!(server.has(b"later"), !is_done);
 
         let next = second
@@ -238,7 +238,7 @@ async fn an_archive_that_does_not_fit_leaves_no_pieces() {
         append(&leading, &[1; 5_000]).await.unwrap();
     }
     erase(&leading, append(&leading, CANARY).await.unwrap()).await;
-    *fates.0.lock().unwrap() = [vec![Fate::Stored; 6], vec![Fate::Lost; 4]].concat().into();
+    *fates.0.lock() = [vec![Fate::Stored; 6], vec![Fate::Lost; 4]].concat().into();
     leading.scrub().await.unwrap_err();
     assert!(server.pieces().unwrap().is_empty());
     leading.scrub().await.unwrap();

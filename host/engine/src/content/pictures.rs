@@ -6,10 +6,11 @@
 
 use super::reading::Reading;
 use manes_format::ids::Digest;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The note of a call that lists its pictures.
 pub const PICTURES: &str = "pictures";
@@ -77,7 +78,7 @@ impl Pictures {
     /// Adds pictures or attachments. Of equal files, the first one with a text counts, because reading can fail for a while.
     pub fn extend(&self, pictures: Vec<Picture>) {
         for picture in pictures {
-            let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut known = self.0.lock();
             let id = picture.id();
             let reading = known.get(&id).and_then(|file| file.reading.as_ref());
             if reading.is_none_or(|reading| reading.text.is_empty()) {
@@ -89,7 +90,7 @@ impl Pictures {
     /// The one whose id occurs in a text, with or without the rest of its reference.
     #[must_use]
     pub fn named(&self, text: &str) -> Option<Picture> {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.lock();
         text.split(|letter: char| !letter.is_ascii_hexdigit())
             .find_map(|id| known.get(id).cloned())
     }
@@ -97,7 +98,7 @@ impl Pictures {
     /// The pictures to which a text refers.
     #[must_use]
     pub fn in_text(&self, text: &str) -> Vec<Picture> {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.lock();
         let ids = references(text).into_iter();
         ids.filter_map(|id| known.get(id).cloned()).collect()
     }

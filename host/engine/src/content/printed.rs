@@ -1,7 +1,8 @@
 //! What a snippet has printed. The host keeps it, so that it outlives an instance that reaches a limit.
 
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// A long output keeps this many bytes of each end. With the note between them, it fits into 32 KiB.
 const END_BYTES: usize = (16 << 10) - 64;
@@ -32,13 +33,13 @@ impl Ends {
 
 impl Printed {
     pub(crate) fn write(&self, text: &str) {
-        let mut ends = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ends = self.0.lock();
         ends.write(text);
     }
 
     /// The output, with `last` in a line of its own.
     pub(crate) fn followed_by(&self, last: &str) -> String {
-        let mut ends = Ends::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut ends = Ends::clone(&self.0.lock());
         let end = ends.tail.back().or(ends.head.last());
         if end.is_some_and(|byte| *byte != b'\n') {
             ends.write("\n");

@@ -5,9 +5,10 @@
 //! resuming see only ordinary calls in sequence, and a replay needs no interpreter.
 
 use manes_format::value::Value;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The server of the tools that run code.
 pub const SERVER: &str = "code";
@@ -94,6 +95,6 @@ impl CurrentSnippet {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Transcript>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -2,9 +2,10 @@
 
 use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ValidationError, Validator};
+use parking_lot::Mutex;
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The number of validators that are kept, and the size of their schemas. Agents write schemas too, so both are small.
 const KEPT_MAX: usize = 128;
@@ -156,7 +157,7 @@ fn explained(error: &ValidationError<'_>) -> String {
 /// Building a validator takes much longer than using it, so the validators of small schemas are kept.
 fn validator(schema: &str) -> Option<Arc<Validator>> {
     static KEPT: Mutex<BTreeMap<String, Arc<Validator>>> = Mutex::new(BTreeMap::new());
-    let kept = || KEPT.lock().unwrap_or_else(PoisonError::into_inner);
+    let kept = || KEPT.lock();
     if let Some(validator) = kept().get(schema) {
         return Some(validator.clone());
     }

@@ -24,10 +24,11 @@ use manes_policy::classifier::Effect;
 use manes_policy::cursor::RecordedCall;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Evidence;
+use parking_lot::Mutex;
 use serde_json::Value as Json;
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The `rule` in the start of an attempt that undoes the steps of a workflow, and in the end that leads to it.
 pub const UNDO: &str = "undo";
@@ -141,20 +142,20 @@ pub struct EffectCounter(Arc<Mutex<HashMap<u64, u64>>>);
 
 impl EffectCounter {
     pub(crate) fn count(&self, agent_call: u64) {
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.0.lock();
         *counts.entry(agent_call).or_default() += 1;
     }
 
     /// Takes back the count for a call that was not made after all.
     pub(crate) fn take_back(&self, agent_call: u64) {
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.0.lock();
         counts
             .entry(agent_call)
             .and_modify(|count| *count = count.saturating_sub(1));
     }
 
     pub(crate) fn of(&self, agent_call: u64) -> u64 {
-        let counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let counts = self.0.lock();
         counts.get(&agent_call).copied().unwrap_or_default()
     }
 }

@@ -8,9 +8,10 @@ use crate::content::memory_keys;
 use manes_format::value::Value;
 use manes_policy::classifier::{MEMORY, SCHEDULES};
 use manes_policy::function::FunctionId;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The beginnings of keys that only the agents of one flow, or only one agent, can use.
 const FLOW: &str = "flow/";
@@ -82,7 +83,7 @@ pub struct MemoryChanges(Arc<Mutex<BTreeMap<String, MemoryChange>>>);
 impl MemoryChanges {
     /// Reads or adds changes.
     pub fn with<T>(&self, work: impl FnOnce(&mut BTreeMap<String, MemoryChange>) -> T) -> T {
-        work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.0.lock())
     }
 }
 

@@ -52,8 +52,9 @@ use manes_policy::cursor::{Divergence, ReplayCursor, Strictness};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Decision;
 use manes_system::System;
+use parking_lot::Mutex;
 use serde_json::Value as Json;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The size of an event's record without its topic and data: ids, times, hashes.
 const EVENT_OVERHEAD_BYTES: u64 = 512;
@@ -332,7 +333,7 @@ impl Journal {
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut JournalMode) -> T) -> T {
-        work(&mut self.mode.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.mode.lock())
     }
 
     /// Finds the recorded answer to a call.

@@ -3,7 +3,7 @@
 use manes_policy::classifier::Classification;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Decision;
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 
 /// A call or an emitted event, as the policy saw it.
 #[derive(Debug, Clone)]
@@ -35,15 +35,12 @@ impl CallObserver {
             classification: classification.clone(),
             decision: decision.clone(),
         };
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(observed);
+        self.0.lock().push(observed);
     }
 
     /// Removes and returns the collected calls.
     #[must_use]
     pub fn take(&self) -> Vec<ObservedCall> {
-        std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.0.lock())
     }
 }

@@ -1,7 +1,8 @@
 //! The command line and the standard streams of a program that runs as a tool.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The most output that a model gets.
 const OUTPUT_BYTES_MAX: usize = 256 << 10;
@@ -30,7 +31,7 @@ impl CommandRun {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, CommandState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

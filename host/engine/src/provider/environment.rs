@@ -5,8 +5,9 @@ use crate::content::snippet::CurrentSnippet;
 use crate::journal::Journal;
 use crate::limits::STDERR_TAIL_BYTES;
 use manes_policy::grants::Grants;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The settings of a component, by name. All deployments of one manifest section share them, because
 /// there may be very many agents.
@@ -87,7 +88,7 @@ pub struct GuestOutput(Arc<Mutex<VecDeque<u8>>>);
 impl GuestOutput {
     /// Appends bytes, and discards the oldest ones above the limit.
     pub fn write(&self, bytes: &[u8]) {
-        let mut tail = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tail = self.0.lock();
         tail.extend(bytes);
         let over = tail.len().saturating_sub(STDERR_TAIL_BYTES);
         tail.drain(..over);
@@ -96,7 +97,7 @@ impl GuestOutput {
     /// Returns the text.
     #[must_use]
     pub fn tail(&self) -> String {
-        let tail = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let tail = self.0.lock();
         let bytes: Vec<u8> = tail.iter().copied().collect();
         String::from_utf8_lossy(&bytes).into_owned()
     }

@@ -2,9 +2,10 @@
 
 use crate::content::event::Audience;
 use manes_format::ids::UserId;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -59,7 +60,7 @@ impl<T: Default + Send + Sync + 'static> PerUser<T> {
 
     /// The value of a user, which begins as the default.
     pub fn of(&self, user: &ActingUser) -> Arc<T> {
-        let mut values = self.values.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut values = self.values.lock();
         if values.is_empty() {
             tokio::spawn(drop_idle(Arc::downgrade(&self.values)));
         }
@@ -76,7 +77,7 @@ impl<T: Default + Send + Sync + 'static> PerUser<T> {
     }
 
     pub fn all(&self) -> Vec<Arc<T>> {
-        let values = self.values.lock().unwrap_or_else(PoisonError::into_inner);
+        let values = self.values.lock();
         values.values().map(|(_, value)| value.clone()).collect()
     }
 }
@@ -85,7 +86,7 @@ impl<T: Default + Send + Sync + 'static> PerUser<T> {
 async fn drop_idle<T>(values: Weak<Values<T>>) {
     let sweep = || {
         let values = values.upgrade()?;
-        let mut values = values.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut values = values.lock();
         values.retain(|_, (used, _)| used.elapsed() < IDLE);
         values.values().map(|(used, _)| *used + IDLE).min()
     };

@@ -1,7 +1,8 @@
 //! Values that come from credentials, which an operator may rotate while the host runs.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -47,7 +48,7 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
     }
 
     fn known(&self) -> MutexGuard<'_, (Arc<T>, Instant)> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 
     /// The value for the next request.
@@ -59,7 +60,7 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
                 Instant::now(),
             );
         }
-        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut used = self.used.lock();
         if used.first() != Some(&known.0) {
             used.insert(0, known.0.clone());
             used.truncate(USED_MAX);
@@ -69,10 +70,7 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
 
     /// The values that requests have recently got.
     pub fn used(&self) -> Vec<Arc<T>> {
-        self.used
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.used.lock().clone()
     }
 
     /// Reads the value again, because a server has `refused` it. Returns the new value if it differs.

@@ -18,9 +18,10 @@ use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
 use manes_policy::classifier::{CallFacts, request_facts};
 use manes_policy::grants::{Grants, HttpGrant};
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use wasmtime_wasi_http::WasiBody;
 
 /// The beginning of a reference.
@@ -69,7 +70,7 @@ impl SendableSecrets {
         &self,
         secrets: BTreeMap<String, SendableSecret>,
     ) -> BTreeMap<String, SendableSecret> {
-        let mut own = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut own = self.0.write();
         std::mem::replace(&mut *own, secrets)
     }
 
@@ -78,7 +79,6 @@ impl SendableSecrets {
         let all: Vec<_> = self
             .0
             .read()
-            .unwrap_or_else(PoisonError::into_inner)
             .values()
             .map(|secret| secret.value.clone())
             .collect();
@@ -107,7 +107,7 @@ impl SendableSecrets {
         grants: &Grants,
         user: Option<ActingUser>,
     ) -> Option<impl Future<Output = Result<UserTokens, NoCredential>> + Send + use<B>> {
-        let secrets = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let secrets = self.0.read();
         let wanted = |name: &String| {
             let SendableSecret {
                 value: SendableValue::PerUser(secret),
@@ -161,7 +161,7 @@ impl SendableSecrets {
         grants: &Grants,
         tokens: &UserTokens,
     ) -> Result<Vec<Bytes>, String> {
-        let secrets = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let secrets = self.0.read();
         let granted = secrets
             .iter()
             .filter(|(name, _)| grants.secrets.contains(name));

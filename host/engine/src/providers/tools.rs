@@ -22,11 +22,12 @@ use manes_format::value::Value;
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::{FunctionId, unversioned};
 use manes_policy::grants::{EffectClaims, Rule};
+use parking_lot::Mutex;
 use serde_json::Value as Json;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::future::ready;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 /// The contract.
 const WIT: &str = include_str!("../../../../wit/tools/tools.wit");
@@ -340,7 +341,7 @@ impl ToolInstance {
     }
 
     fn used(&self, server: &str) -> Arc<tokio::sync::Mutex<UsedServer>> {
-        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut used = self.used.lock();
         used.entry(server.to_owned()).or_default().clone()
     }
 

@@ -6,9 +6,10 @@ use crate::content::pictures::Pictures;
 use crate::recorded::bodies::CallBody;
 use crate::recorded::ends::has_asked;
 use manes_ledger::Entry;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value as Json;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The note of a call with the state of a model's turn, such as its signed reasoning, under a name for this turn.
 pub const TURN_STATES: &str = "turn_states";
@@ -60,18 +61,13 @@ impl Kept {
             .into_iter()
             .flatten()
         {
-            let mut known = self
-                .turn_states
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
+            let mut known = self.turn_states.lock();
             known.insert(turn.clone(), state.as_str().unwrap_or_default().to_owned());
         }
     }
 
     fn inquiries(&self) -> MutexGuard<'_, HashMap<String, Inquiry>> {
-        self.inquiries
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.inquiries.lock()
     }
 
     /// What the last round of the call with this key has asked.
@@ -88,10 +84,7 @@ impl Kept {
     /// The state of a turn. Empty if it has none.
     #[must_use]
     pub fn turn_state(&self, turn: &str) -> String {
-        let known = self
-            .turn_states
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let known = self.turn_states.lock();
         known.get(turn).cloned().unwrap_or_default()
     }
 }

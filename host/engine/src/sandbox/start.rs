@@ -3,8 +3,9 @@
 use crate::provider::ComponentConfig;
 use crate::sandbox::memory::Lanes;
 use manes_format::ids::Digest;
+use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::OnceCell;
 
 /// The images that an agent keeps, so that replays and the attempts of earlier versions can run beside new ones.
@@ -45,7 +46,7 @@ impl Starts {
         component: Digest,
         inputs: Option<&Inputs>,
     ) -> Arc<OnceCell<Start>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let kept = all.entry(agent.to_owned()).or_default();
         let known = kept
             .iter()

@@ -5,8 +5,9 @@
 //! Attempts that already wait keep their instances, so the cache does not churn.
 
 use manes_system::os;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -96,7 +97,7 @@ impl Capacity {
     }
 
     fn own_bytes(&self) -> u64 {
-        let mut measured = self.measured.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut measured = self.measured.lock();
         measured.take_if(|(at, _)| at.elapsed() > MEASUREMENT_AGE_MAX);
         let measure = || (Instant::now(), os::private_bytes().unwrap_or_default());
         measured.get_or_insert_with(measure).1

@@ -11,8 +11,9 @@ use crate::scheduling::fair_queue::FairQueue;
 use crate::scheduling::lease::Lease;
 use crate::scheduling::quota::{Quota, QuotaShare};
 use crate::scheduling::slots::{AttemptSlot, Wait, WaitNote};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -162,7 +163,7 @@ impl Gate {
     }
 
     fn state(&self) -> MutexGuard<'_, GateState> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     /// Lets as many calls pass as the limit allows.

@@ -9,9 +9,10 @@ use crate::abort::AbortReason;
 use crate::scheduling::capacity::Capacity;
 use crate::scheduling::threads::ComputeTurns;
 use manes_system::os::raise_descriptor_limit;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Notify;
 
 /// File descriptors that the host reserves for itself: the ledger's files, the control interface,
@@ -146,7 +147,7 @@ impl Quota {
         held_before: u64,
         amount: u64,
     ) -> Result<QuotaShare, AbortReason> {
-        let mut held = self.0.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.0.held.lock();
         let free = self.0.total.saturating_sub(held.values().sum());
         let own = held.get(agent).copied().unwrap_or_default();
         if own.saturating_add(amount) > free.saturating_sub(amount) {
@@ -177,7 +178,7 @@ impl Quota {
         loop {
             let mut released = pin!(self.0.released_for_endpoints.notified());
             {
-                let mut held = self.0.held.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut held = self.0.held.lock();
                 let free = self.0.total.saturating_sub(held.values().sum());
                 // Guests cannot stop all requests by holding files.
                 if free > self.0.total / 3 || !held.contains_key(ENDPOINTS) {
@@ -214,7 +215,7 @@ impl Quota {
     }
 
     fn give_back(&self, agent: &str, amount: u64) {
-        let mut held = self.0.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.0.held.lock();
         if let Some(own) = held.get_mut(agent) {
             *own = own.saturating_sub(amount);
             if *own == 0 {
@@ -273,7 +274,7 @@ mod tests {
         assert_eq!(take_all(&quota, "third").len(), 45);
         drop(second);
         assert!(
-            quota.0.held.lock().unwrap().is_empty(),
+            quota.0.held.lock().is_empty(),
             "agents that hold nothing have no entry"
         );
     }

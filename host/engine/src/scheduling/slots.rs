@@ -10,8 +10,9 @@ pub use attempt::{AttemptSlot, WaitNote};
 
 use crate::scheduling::capacity::{Capacity, MemoryUse};
 use crate::scheduling::fair_queue::FairQueue;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::{Notify, SetOnce};
 use tokio::time::Instant;
 
@@ -152,7 +153,7 @@ impl Slots {
     }
 
     fn state(&self) -> MutexGuard<'_, SlotState> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     /// Reads or changes the counts of an agent. An agent has an entry only while it is needed.

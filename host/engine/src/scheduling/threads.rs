@@ -14,12 +14,13 @@
 //! thread for each core. So a short attempt finds a free thread in either group.
 
 use manes_system::os::lower_thread_priority;
+use parking_lot::Mutex;
 use std::cell::Cell;
 use std::collections::HashMap;
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
@@ -217,9 +218,9 @@ impl ComputeTurns {
     /// Returns the recent load of an agent.
     #[must_use]
     pub fn load(&self, agent: &str) -> AgentLoad {
-        let agents = self.agents.lock().unwrap_or_else(PoisonError::into_inner);
+        let agents = self.agents.lock();
         agents.get(agent).map_or(AgentLoad::Heavy, |computed| {
-            let computed = computed.lock().unwrap_or_else(PoisonError::into_inner);
+            let computed = computed.lock();
             computed.load()
         })
     }
@@ -227,7 +228,7 @@ impl ComputeTurns {
     /// Starts to measure a new attempt of an agent.
     #[must_use]
     pub fn attempt(&self, agent: &str) -> AttemptComputeTime {
-        let mut agents = self.agents.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut agents = self.agents.lock();
         let agent = match agents.get(agent) {
             Some(computed) => computed.clone(),
             None => agents
@@ -356,22 +357,14 @@ impl AttemptComputeTime {
                 time = time.min(recent_cpu_time(now).saturating_sub(cpu));
             }
             self.time += time;
-            self.agent
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .add(now, time, self.time);
+            self.agent.lock().add(now, time, self.time);
             done
         })
         .await
     }
 
     fn takes_turns(&self) -> bool {
-        self.time >= ATTEMPT_TIME_WITHOUT_TURNS
-            || self
-                .agent
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .is_much()
+        self.time >= ATTEMPT_TIME_WITHOUT_TURNS || self.agent.lock().is_much()
     }
 }
 

@@ -3,8 +3,9 @@
 use manes_format::ids::ActivationId;
 use manes_format::next_step::ActivationState;
 use manes_format::record::Envelope;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::oneshot;
 
 #[derive(Debug, Clone, Default)]
@@ -15,7 +16,7 @@ impl ActivationEnds {
     #[must_use]
     pub fn of(&self, activation: ActivationId) -> oneshot::Receiver<()> {
         let (sender, receiver) = oneshot::channel();
-        let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.0.lock();
         waiting.entry(activation).or_default().push(sender);
         receiver
     }
@@ -26,7 +27,7 @@ impl ActivationEnds {
             ActivationState::after(record)
             && let Some(activation) = record.activation
         {
-            let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut waiting = self.0.lock();
             for sender in waiting.remove(&activation).unwrap_or_default() {
                 let _is_awaited = sender.send(());
             }

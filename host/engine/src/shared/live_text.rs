@@ -3,9 +3,10 @@
 //! Each call keeps its whole text, so a client that comes late or reads slowly misses nothing, and delays nobody.
 
 use manes_format::ids::{ActivationId, FlowId};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -67,7 +68,7 @@ impl Drop for FlowDrafts {
 
 impl LiveText {
     fn flows(&self) -> MutexGuard<'_, HashMap<FlowId, Weak<FlowDrafts>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn of(&self, flow: FlowId) -> Arc<FlowDrafts> {

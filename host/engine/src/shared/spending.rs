@@ -15,10 +15,11 @@ use crate::scheduling::lease::Lease;
 use crate::scheduling::slots::{AttemptSlot, Wait};
 use manes_format::ids::FlowId;
 use manes_policy::budget::{Amounts, Budgets, Charge, Spending, Unit};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Notify;
 
 /// The time in which a fast model writes no more than the tokens that a call needs. If a call is cancelled later, all that the
@@ -104,7 +105,7 @@ fn count_down(counts: &mut HashMap<FlowId, u64>, flow: FlowId) -> bool {
 
 impl SharedSpending {
     fn state(&self) -> MutexGuard<'_, SpendingState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Reads or changes the amounts.

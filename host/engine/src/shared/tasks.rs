@@ -8,9 +8,10 @@
 //! clock.
 
 use manes_format::ids::{ActivationId, EventKey};
+use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// One task.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -305,7 +306,7 @@ pub struct SharedTasks(Arc<Mutex<Tasks>>);
 impl SharedTasks {
     /// Reads or changes the tasks.
     pub fn with<T>(&self, work: impl FnOnce(&mut Tasks) -> T) -> T {
-        work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.0.lock())
     }
 }
 

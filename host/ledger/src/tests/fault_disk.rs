@@ -3,9 +3,10 @@
 //! It ignores syncs: a test process never loses power, so syncing would only take time.
 
 use manes_system::disk::{Disk, DiskFile, DiskLock, OpenMode, RealDisk};
+use parking_lot::Mutex;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// An operation that can change something on the disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -61,7 +62,7 @@ impl FaultDisk {
         &self,
         rule: impl FnMut(usize, Op, &Path) -> Option<io::ErrorKind> + Send + 'static,
     ) {
-        *self.state.lock().unwrap() = State {
+        *self.state.lock() = State {
             done: Vec::new(),
             rule: Box::new(rule),
             read: 0,
@@ -70,16 +71,16 @@ impl FaultDisk {
 
     /// The operations since the disk was armed.
     pub(super) fn done(&self) -> Vec<(Op, PathBuf)> {
-        self.state.lock().unwrap().done.clone()
+        self.state.lock().done.clone()
     }
 
     /// Number of bytes that were read from segments since the disk was armed.
     pub(super) fn read(&self) -> u64 {
-        self.state.lock().unwrap().read
+        self.state.lock().read
     }
 
     fn ask(&self, op: Op, path: &Path) -> io::Result<()> {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         let number = state.done.len();
         state.done.push((op, path.to_owned()));
         (state.rule)(number, op, path).map_or(Ok(()), |kind| Err(kind.into()))
@@ -148,7 +149,7 @@ impl DiskFile for FaultFile {
     fn read_at(&self, at: u64, into: &mut [u8]) -> io::Result<usize> {
         let count = self.file.read_at(at, into)?;
         if self.path.extension().is_some_and(|end| end == "seg") {
-            self.disk.state.lock().unwrap().read += count as u64;
+            self.disk.state.lock().read += count as u64;
         }
         Ok(count)
     }

@@ -16,9 +16,10 @@ use manes_format::record::RecordKind;
 use manes_format::verify::KEY_ENROLLED;
 use manes_system::System;
 use manes_system::disk::RealDisk;
+use parking_lot::Mutex;
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -42,7 +43,7 @@ impl MemoryLog {
     fn host(self: &Arc<Self>) -> Arc<HostLog> {
         Arc::new(HostLog {
             log: self.clone(),
-            known: Mutex::new(self.blocks.lock().unwrap().len()),
+            known: Mutex::new(self.blocks.lock().len()),
         })
     }
 
@@ -53,7 +54,7 @@ impl MemoryLog {
 
     /// Opens the copy of a host and adds all new blocks.
     fn copy(&self, place: &Place) -> LedgerCopy {
-        let blocks = self.blocks.lock().unwrap().clone();
+        let blocks = self.blocks.lock().clone();
         let mut copy = self.open(place, &quiet()).unwrap();
         let known = (0..)
             .scan(0, |next, _| {
@@ -70,11 +71,7 @@ impl MemoryLog {
     }
 
     fn open(&self, place: &Place, options: &LedgerOptions) -> Result<LedgerCopy, OpenError> {
-        let first = self
-            .blocks
-            .lock()
-            .ok()
-            .and_then(|blocks| blocks.first().cloned());
+        let first = self.blocks.lock().first().cloned();
         let (folder, home) = (&place.folder, &place.home);
         LedgerCopy::open(folder, home, System::real(), options, first.as_deref())
     }
@@ -88,7 +85,7 @@ impl HostLog {
                 reason: "cut off".into(),
             });
         }
-        if self.log.blocks.lock().unwrap().len() == known {
+        if self.log.blocks.lock().len() == known {
             Ok(())
         } else {
             Err(SharedLogError::Superseded)
@@ -109,19 +106,19 @@ impl SharedLog for HostLog {
     }
 
     fn append(&self, block: &[u8], _: NextBlock<'_>) -> Result<(), SharedLogError> {
-        let mut known = self.known.lock().unwrap();
+        let mut known = self.known.lock();
         self.see(*known)?;
-        self.log.blocks.lock().unwrap().push(block.to_vec());
+        self.log.blocks.lock().push(block.to_vec());
         *known += 1;
         Ok(())
     }
 
     fn check(&self, _: NextBlock<'_>) -> Result<(), SharedLogError> {
-        self.see(*self.known.lock().unwrap())
+        self.see(*self.known.lock())
     }
 
     fn put_artifact(&self, digest: &Digest, content: &[u8]) -> Result<(), SharedLogError> {
-        let mut artifacts = self.log.artifacts.lock().unwrap();
+        let mut artifacts = self.log.artifacts.lock();
         artifacts.insert(*digest, content.to_vec());
         Ok(())
     }
@@ -250,7 +247,7 @@ async fn a_copy_ends_before_its_first_damaged_block() {
     drop(copy);
     // A power cut destroys any block after the last sync, also one in the middle.
     let mut segment = std::fs::read(second.segment(0)).unwrap();
-    let damaged = log.blocks.lock().unwrap()[2][..40].to_vec();
+    let damaged = log.blocks.lock()[2][..40].to_vec();
     let at = segment
         .windows(40)
         .position(|bytes| bytes == damaged)

@@ -6,9 +6,9 @@ use super::{GuestFormat, Relayed, at, converse};
 use crate::types::{Reply, Stop, Turn, Usage};
 use manes_engine::content::json_text::{protected, restored};
 use manes_engine::provider::PieceSender;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value as Json;
 use std::borrow::Cow;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -64,7 +64,7 @@ impl<'a> RelayedAnswer<'a> {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Begins the answer of this model anew. A guest that has read a part of another answer gets no more pieces.

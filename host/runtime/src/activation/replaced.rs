@@ -7,8 +7,9 @@ use manes_policy::classifier::MODELS;
 use manes_policy::function::unversioned;
 use manes_policy::grants::{DirectoryGrant, FlowRules, Grants};
 use manes_policy::topic::Pattern;
+use parking_lot::RwLock;
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 /// The grants of the active deployment of each agent.
 #[derive(Debug, Clone, Default)]
@@ -16,18 +17,11 @@ pub struct ActiveGrants(Arc<RwLock<HashMap<String, Arc<Grants>>>>);
 
 impl ActiveGrants {
     pub(crate) fn of(&self, agent: &str) -> Option<Arc<Grants>> {
-        self.0
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(agent)
-            .cloned()
+        self.0.read().get(agent).cloned()
     }
 
     pub(crate) fn set(&self, grants: Vec<(String, Arc<Grants>)>) {
-        self.0
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .extend(grants);
+        self.0.write().extend(grants);
     }
 }
 

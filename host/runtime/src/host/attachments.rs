@@ -12,8 +12,8 @@ use manes_engine::content::pictures::Picture;
 use manes_engine::content::turn::{self, FILES, TURN};
 use manes_format::ids::{Digest, hash};
 use manes_ledger::records::Records as _;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -40,9 +40,7 @@ pub(super) struct Attachments {
 
 impl Attachments {
     fn positions(&self) -> MutexGuard<'_, HashMap<Digest, u64>> {
-        self.positions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.positions.lock()
     }
 }
 

@@ -15,9 +15,10 @@ use manes_engine::content::turn::{Branch, FILES, INSTRUCTIONS, TURN, TurnMark};
 use manes_engine::recorded::writes;
 use manes_format::ids::{FlowId, ThreadId};
 use manes_ledger::{Ledger, LedgerError, RecordQuery, Tag};
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::timeout;
@@ -42,7 +43,7 @@ pub(super) struct ThreadLocks(Mutex<HashMap<String, Weak<AsyncMutex<()>>>>);
 
 impl ThreadLocks {
     pub(super) fn of(&self, user: Option<&str>, thread: &str) -> Arc<AsyncMutex<()>> {
-        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = self.0.lock();
         if locks.len() == locks.capacity() {
             locks.retain(|_, lock| lock.strong_count() > 0);
         }

@@ -12,8 +12,9 @@ use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_format::program::{self, component_digest};
 use manes_ledger::records::Records as _;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Compiled components, by the digest of their bytes.
 #[derive(Debug)]
@@ -38,7 +39,7 @@ impl ComponentCache {
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut CachedComponents) -> T) -> T {
-        work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.0.lock())
     }
 
     fn get(&self, digest: &Digest) -> Option<Arc<CompiledComponent>> {

@@ -6,9 +6,10 @@ use super::loading::section;
 use crate::manifest::{AgentSection, CapabilitySection, Manifest, ManifestError};
 use manes_format::ids::Digest;
 use manes_format::program::component_digest;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 /// Differences between the active deployments and the files (the manifest and the components).
@@ -45,7 +46,7 @@ impl FileDigests {
             .filter(std::fs::Metadata::is_file)?;
         let modified = found.modified().ok()?;
         let bytes = found.len();
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         if let Some(then) = known
             .get(path)
             .filter(|then| then.modified == modified && then.bytes == bytes)

@@ -34,10 +34,11 @@ use manes_memory::{Memory, MemoryError};
 use manes_policy::topic::{Topic, TopicError};
 use manes_system::System;
 use manes_workspace::Workspaces;
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use thiserror::Error;
 use tokio::sync::{Mutex, mpsc, oneshot};
@@ -490,17 +491,11 @@ impl Host {
     /// The active manifest.
     #[must_use]
     pub fn manifest(&self) -> Arc<Manifest> {
-        self.manifest
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.manifest.read().clone()
     }
 
     pub(super) fn set_manifest(&self, manifest: Arc<Manifest>) {
-        *self
-            .manifest
-            .write()
-            .unwrap_or_else(PoisonError::into_inner) = manifest;
+        *self.manifest.write() = manifest;
     }
 
     /// True if an agent or a capability has a grant that needs the WASI bridge.

@@ -9,9 +9,10 @@ use manes_engine::journal::MemoryChange;
 use manes_format::ids::{EventKey, LedgerId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::{OnceCell, oneshot};
 
 /// Number of records among which an event is sought that has just been appended. Others append at the same time.
@@ -36,7 +37,7 @@ pub(super) struct PendingSubmissions(Mutex<HashMap<EventKey, Arc<OnceCell<u64>>>
 
 impl PendingSubmissions {
     fn with<T>(&self, work: impl FnOnce(&mut HashMap<EventKey, Arc<OnceCell<u64>>>) -> T) -> T {
-        work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.0.lock())
     }
 
     /// Appends the event with the `restored` entries of the memory, unless it was submitted before. This must not be cancelled halfway, so

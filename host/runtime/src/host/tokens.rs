@@ -9,9 +9,10 @@ use manes_api::{Scopes, TokenReply, TokenRequest, TokenView};
 use manes_engine::content::memory_keys::user_segment;
 use manes_format::ids::{Digest, hex};
 use manes_memory::{Entries, MemoryError, TOKENS};
+use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use tokio::sync::{Mutex, OnceCell, watch};
 
 /// The beginning of each secret, so that people and scanners recognise a leaked one.
@@ -71,7 +72,7 @@ fn key(token: &TokenView) -> String {
 }
 
 fn named(table: &TokenTable, name: &str) -> Option<Arc<Token>> {
-    let table = table.read().unwrap_or_else(PoisonError::into_inner);
+    let table = table.read();
     table
         .values()
         .find(|token| token.view.name == name)
@@ -80,7 +81,7 @@ fn named(table: &TokenTable, name: &str) -> Option<Arc<Token>> {
 
 /// Removes tokens from the table, and ends their open requests.
 fn remove(table: &TokenTable, is_wanted: impl Fn(&TokenView) -> bool) {
-    let mut table = table.write().unwrap_or_else(PoisonError::into_inner);
+    let mut table = table.write();
     for (_, token) in table.extract_if(|_, token| is_wanted(&token.view)) {
         token.is_revoked.send_replace(true);
     }
@@ -130,11 +131,7 @@ impl Host {
     /// # Errors
     /// The memory cannot be read.
     pub async fn token(&self, secret: &str) -> Result<Option<Arc<Token>>, HostError> {
-        let table = self
-            .token_table()
-            .await?
-            .read()
-            .unwrap_or_else(PoisonError::into_inner);
+        let table = self.token_table().await?.read();
         let token = table.get(&Digest::of(secret.as_bytes()));
         Ok(token.filter(|token| !*token.is_revoked.borrow()).cloned())
     }
@@ -205,10 +202,7 @@ impl Host {
         let table = self.token_table().await?;
         self.write_memory(key(&token.view), Some(value), None, principal)
             .await?;
-        table
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(token.hash, Token::new(token.view));
+        table.write().insert(token.hash, Token::new(token.view));
         Ok(())
     }
 
@@ -218,7 +212,7 @@ impl Host {
     /// The memory cannot be read.
     pub async fn tokens(&self) -> Result<HashMap<Digest, Arc<Token>>, HostError> {
         let table = self.token_table().await?;
-        Ok(table.read().unwrap_or_else(PoisonError::into_inner).clone())
+        Ok(table.read().clone())
     }
 
     fn check_scopes(&self, scopes: &Scopes) -> Result<(), String> {

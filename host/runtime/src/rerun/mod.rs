@@ -45,9 +45,10 @@ use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_system::System;
 use memory::MemoryHistory;
+use parking_lot::Mutex;
 use scratch::Scratch;
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::SetOnce;
 use version::Components;
 use world::World;
@@ -148,10 +149,7 @@ impl<'a, R: Records> Rerunner<'a, R> {
         turn: &RecordedTurn,
         files: &Manifest,
     ) -> Result<Arc<Version>, String> {
-        let (position, mut old) = (
-            self.deployed_at(turn.began.0),
-            self.old.lock().unwrap_or_else(PoisonError::into_inner),
-        );
+        let (position, mut old) = (self.deployed_at(turn.began.0), self.old.lock());
         old.entry(position)
             .or_insert_with(|| Version::recorded(&self.components, self.records, position, files))
             .clone()

@@ -12,8 +12,9 @@ use manes_format::ids::{Digest, LedgerId};
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// A manifest with its components.
 #[derive(Debug)]
@@ -39,7 +40,7 @@ impl Components {
         records: &impl Records,
         digest: Digest,
     ) -> Result<Arc<CompiledComponent>, String> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if let Some(component) = known.get(&digest) {
             return Ok(component.clone());
         }
@@ -83,7 +84,7 @@ impl Version {
 
     pub(super) fn of_files(all: &Components, manifest: &Manifest) -> Result<Arc<Self>, HostError> {
         let components = PreparedManifest::compile(&all.wasm, manifest)?.components(manifest);
-        let mut known = all.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = all.known.lock();
         known.extend(
             components
                 .values()

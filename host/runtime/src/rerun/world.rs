@@ -22,9 +22,10 @@ use manes_format::value::{Handle, Origin, Value};
 use manes_ledger::Entry;
 use manes_policy::classifier::{DEFAULT_MODEL, Effect, TOOLS, effect_at_provider};
 use manes_policy::likeness::Likeness;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::SetOnce;
 use tokio::time::Instant;
@@ -78,7 +79,7 @@ enum Source<'a> {
 
 impl World {
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(super) fn stop(&self, why: impl Into<String>) -> AbortReason {

@@ -103,6 +103,7 @@ struct SharedRouter {
 }
 
 impl SharedRouter {
+    /// The mutex of the standard library remembers a panic, after which the state cannot be trusted.
     fn lock(&self) -> Result<MutexGuard<'_, Router>, RouterError> {
         self.router
             .lock()

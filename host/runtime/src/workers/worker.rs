@@ -21,12 +21,13 @@ use manes_engine::scheduling::threads::AgentThreads;
 use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
 use manes_system::System;
+use parking_lot::{Mutex, MutexGuard};
 use recorded::RecordedDeployments;
 use std::collections::BTreeMap;
 use std::io;
 use std::num::NonZero;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -169,7 +170,7 @@ impl Worker {
     }
 
     fn state(&self) -> MutexGuard<'_, WorkerState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Reads the deployments that were added to this host's copy of the ledger since the last call. The

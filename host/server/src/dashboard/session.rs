@@ -6,11 +6,11 @@
 use crate::private;
 use manes_format::ids::{Digest, hex};
 use manes_system::System;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Time in which a link can be opened.
@@ -64,7 +64,7 @@ impl Sessions {
     }
 
     fn state(&self) -> MutexGuard<'_, SessionState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn write(&self, tokens: &[Secret]) -> io::Result<()> {

@@ -11,8 +11,8 @@ use hyper::body::Body as _;
 use manes_api::{ErrorCode, TokenView};
 use manes_engine::limits::EVENT_BYTES_MAX;
 use manes_engine::scheduling::quota::{Quota, QuotaShare};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -62,7 +62,7 @@ impl Limits {
         let TokenView { name, rate, .. } = token;
         let busy = |message, wait| (RouteError::new(ErrorCode::Busy, message), wait);
         let now = Instant::now();
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clients = self.clients.lock();
         // Each user who signs in is a client.
         if clients.len() == clients.capacity() {
             clients.retain(|_, rested| *rested > now);

@@ -5,8 +5,9 @@
 //! same rule, with one place for each step.
 
 use manes_engine::scheduling::quota::{Quota, QuotaShare};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 /// The holder of the descriptors. No agent has this name.
@@ -45,7 +46,7 @@ impl Places {
     }
 
     fn table(&self) -> MutexGuard<'_, PlaceTable> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 
     /// A place for a new connection. `None` if each place has a request of a token.

@@ -18,10 +18,11 @@ use manes_policy::topic::Pattern;
 use manes_policy::wildcard::matches_text;
 use manes_runtime::host::{Host, check_name};
 use manes_runtime::manifest::{Manifest, SignInSection};
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The keys of all identity providers.
@@ -146,7 +147,7 @@ impl Issuers {
     }
 
     fn cache(&self, section: &SignInSection) -> Arc<KeyCache> {
-        let mut caches = self.caches.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut caches = self.caches.lock();
         caches
             .entry(KeySource::of(section))
             .or_insert_with_key(|source| Arc::new(KeyCache::new(source.clone())))

@@ -5,10 +5,11 @@
 //! only zeros take no memory, so that a ledger can preallocate space as on any disk.
 
 use super::{Disk, DiskFile, DiskLock, OpenMode};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Size of a part of a file.
 const PART_BYTES: usize = 64 << 10;
@@ -40,7 +41,7 @@ impl DiskLock for MemoryLock {}
 
 impl MemoryDisk {
     fn nodes(&self) -> MutexGuard<'_, BTreeMap<PathBuf, MemoryNode>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn add(&self, path: &Path, node: MemoryNode) -> io::Result<()> {
@@ -127,7 +128,7 @@ impl Disk for MemoryDisk {
 
 impl MemoryFile {
     fn content(&self) -> MutexGuard<'_, SparseBytes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -15,7 +15,7 @@ pub use files::{
 };
 pub use memory::MemoryDisk;
 
-use fs4::fs_std::FileExt as _;
+use rustix::fs::{FallocateFlags, fallocate};
 use std::fmt::Debug;
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -300,8 +300,11 @@ impl Disk for RealDisk {
             .truncate(false)
             .mode(0o600)
             .open(path)?;
-        let held = file.try_lock_exclusive()?;
-        Ok(held.then(|| Box::new(RealLock { _file: file }) as Box<dyn DiskLock>))
+        match file.try_lock() {
+            Ok(()) => Ok(Some(Box::new(RealLock { _file: file }))),
+            Err(fs::TryLockError::WouldBlock) => Ok(None),
+            Err(fs::TryLockError::Error(error)) => Err(error),
+        }
     }
 
     fn is_private(&self, path: &Path) -> io::Result<bool> {
@@ -323,7 +326,7 @@ impl DiskFile for File {
     }
 
     fn preallocate(&self, length: u64) -> io::Result<()> {
-        match self.allocate(length) {
+        match fallocate(self, FallocateFlags::empty(), 0, length).map_err(io::Error::from) {
             // The file system has no preallocation. Only set the length: a full disk then fails at
             // the write.
             Err(error)

@@ -9,9 +9,10 @@ use manes_engine::recorded::ends::is_safe;
 use manes_format::value::Value;
 use manes_policy::classifier::{Effect, MEMORY, MODELS, REQUESTS, TOOLS};
 use manes_policy::likeness::{self, Likeness};
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The tolerance of one run. A case that is not lasting has none in `manes test`.
 #[derive(Debug)]
@@ -150,16 +151,13 @@ impl Rewording {
     fn distance(&self, recorded: &Json, new: &Json) -> Option<usize> {
         let found = self.likeness.compare(recorded, new);
         let distance = found.values.is_empty().then_some(found.words.len())?;
-        self.accepted
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .extend(found.words);
+        self.accepted.lock().extend(found.words);
         Some(distance)
     }
 
     /// Tells the user what the score does not cover.
     pub(super) fn note(&self) -> Option<String> {
-        let accepted = self.accepted.lock().unwrap_or_else(PoisonError::into_inner);
+        let accepted = self.accepted.lock();
         let names = Vec::from_iter(accepted.iter().cloned()).join(", ");
         (!accepted.is_empty()).then(|| format!("a write was accepted with other words in {names}; `exact` in the case compares them"))
     }

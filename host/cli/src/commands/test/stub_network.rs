@@ -9,11 +9,12 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use manes_format::value::Value;
 use manes_system::{Network, NetworkFuture, Stream};
+use parking_lot::{Mutex, MutexGuard};
 use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The address of every host name. It is public, so that the host may connect to it. No data is
 /// sent there.
@@ -94,7 +95,7 @@ impl StubNetwork {
     }
 
     fn state(&self) -> MutexGuard<'_, StubNetworkState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// For each `[[http]]`, whether it was used.

@@ -11,9 +11,10 @@ use crate::providers::{ComponentCapability, TOOLBOX, sealed};
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
 use manes_system::{Clock, SeededEntropy, System};
+use parking_lot::Mutex;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
@@ -91,7 +92,7 @@ impl SnippetRun {
                 Some(open) => open,
                 None => tokio::select! {
                     biased;
-                    outcome = self.running.get_mut().unwrap_or_else(PoisonError::into_inner) => {
+                    outcome = self.running.get_mut() => {
                         let text = result(outcome)?;
                         return if self.answered == steps.len() { Ok(Step::End(text)) } else { Err(DEPARTED.to_owned()) };
                     }

@@ -10,8 +10,8 @@ use manes_policy::classifier::{
 };
 use manes_policy::function::FunctionId;
 use manes_policy::host_package::HostPackage;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The answer of a stub.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -155,7 +155,7 @@ impl StubScript {
     }
 
     fn state(&self) -> MutexGuard<'_, StubState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Returns the granted variables that are set, with their values.

@@ -15,12 +15,13 @@ pub use process::serve;
 use super::{LoadError, WasmEngine, structure};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use std::fs::File;
 use std::hash::{Hash as _, Hasher};
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use wasmtime::Engine;
 use wasmtime::component::Component;
 
@@ -97,7 +98,7 @@ impl CompilerProcess {
             return Ok(());
         }
         structure::check(bytes)?;
-        let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = self.turn.lock();
         // Another thread may have compiled the same component in the meantime.
         if is_cached(&self.cache, &name) {
             return Ok(());

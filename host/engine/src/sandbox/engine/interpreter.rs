@@ -4,9 +4,10 @@ use super::{LoadError, MEMORIES_MAX, WasmEngine, compile, pool_share};
 use crate::sandbox::memory::split::Split;
 use manes_format::ids::Digest;
 use manes_system::os::memory::Image;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use wasmtime::component::Component;
 
 /// A smaller component starts faster from the pool, like the driver of native programs.
@@ -87,7 +88,7 @@ fn shared<T>(
     digest: Digest,
     load: impl FnOnce() -> Result<T, LoadError>,
 ) -> Result<Arc<T>, LoadError> {
-    let all = || all.lock().unwrap_or_else(PoisonError::into_inner);
+    let all = || all.lock();
     let known = all().get(&digest).and_then(Weak::upgrade);
     let loaded = known.map_or_else(|| load().map(Arc::new), Ok)?;
     all().insert(digest, Arc::downgrade(&loaded));

@@ -9,11 +9,12 @@ use crate::abort::AbortReason;
 use crate::scheduling::threads::cores;
 use futures_util::future::poll_immediate;
 use manes_system::os::memory::{Changes, Image, Memory, Pages, can_move_pages};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io;
 use std::mem::take;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -30,10 +31,6 @@ const LANE_BYTES_MAX: usize = 32 << 20;
 const USES_MAX: u32 = 256;
 /// The free lanes go back to the kernel when the program has not needed one for this long.
 const IDLE: Duration = Duration::from_secs(10);
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The lanes for one image.
 #[derive(Debug)]
@@ -121,7 +118,7 @@ impl Lanes {
             }
         };
         lane.uses = (lane.uses + 1) % USES_MAX;
-        let mut state = lock(&to.state);
+        let mut state = to.state.lock();
         state
             .memory
             .take(pages.filter(|_| lane.uses > 0), changes)
@@ -146,7 +143,7 @@ impl Lanes {
     }
 
     fn offer(self: &Arc<Self>) -> Option<Offer> {
-        let mut offers = lock(&self.offers);
+        let mut offers = self.offers.lock();
         offers.was_asked = true;
         if offers.freeing.as_ref().is_none_or(JoinHandle::is_finished) {
             offers.freeing = Some(tokio::spawn(Self::free_when_idle(Arc::downgrade(self))));
@@ -172,7 +169,7 @@ impl Lanes {
         loop {
             sleep(IDLE).await;
             let Some(lanes) = lanes.upgrade() else { return };
-            let mut offers = lock(&lanes.offers);
+            let mut offers = lanes.offers.lock();
             if !take(&mut offers.was_asked) {
                 offers.free.clear();
             }
@@ -236,7 +233,7 @@ impl GuestMemory {
     }
 
     pub(crate) fn with<T>(&self, work: impl FnOnce(&mut Memory) -> T) -> T {
-        work(&mut lock(&self.state).memory)
+        work(&mut self.state.lock().memory)
     }
 
     /// Waits for a call of the guest, and offers its lane meanwhile. The call must not touch the memory.
@@ -266,20 +263,22 @@ impl GuestMemory {
     }
 
     fn pause(self: &Arc<Self>, lanes: &Lanes) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if let Holding::Computing(lane) = take(&mut state.pages) {
             state.pages = Holding::Waiting(lane);
-            lock(&lanes.offers).waiting.push_back(Arc::downgrade(self));
+            lanes.offers.lock().waiting.push_back(Arc::downgrade(self));
             lanes.changed.notify_one();
         }
     }
 
     /// Ends the offer. Returns the changes if the memory needs another lane.
     fn resume(&self, lanes: &Lanes) -> Option<io::Result<Changes>> {
-        lock(&lanes.offers)
+        lanes
+            .offers
+            .lock()
             .waiting
             .retain(|other| !std::ptr::eq(other.as_ptr(), self));
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         match take(&mut state.pages) {
             Holding::Waiting(lane) | Holding::Computing(lane) => {
                 state.pages = Holding::Computing(lane)
@@ -292,7 +291,7 @@ impl GuestMemory {
 
     /// Hands over the lane, unless the guest has continued. If it keeps its pages, the lane begins anew.
     fn give_up(&self) -> Option<(Lane, Option<Pages>)> {
-        let (mut state, mut changes) = (lock(&self.state), Changes::default());
+        let (mut state, mut changes) = (self.state.lock(), Changes::default());
         let lane = match take(&mut state.pages) {
             Holding::Waiting(lane) => lane,
             other => {
@@ -314,13 +313,13 @@ impl Drop for GuestMemory {
     fn drop(&mut self) {
         let Some(lanes) = &self.lanes else { return };
         self.resume(lanes);
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if let Holding::Computing(lane) = take(&mut state.pages)
             // An added lane ends, unless another instance asks for one.
             && (lanes.count() <= lanes.usual || lanes.queue.try_lock().is_err())
             && let Ok(Some(pages)) = state.memory.give_up(LANE_BYTES_MAX, None)
         {
-            lock(&lanes.offers).free.push((lane, pages));
+            lanes.offers.lock().free.push((lane, pages));
         }
         lanes.changed.notify_one();
     }

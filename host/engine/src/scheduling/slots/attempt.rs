@@ -2,8 +2,9 @@
 
 use super::{HeldSlot, Slots, UNLIMITED_WAITS_MAX, Wait};
 use crate::scheduling::capacity::MemoryUse;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::btree_map::Entry;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The slot of an attempt, which it has while any of its guests runs. The default is for attempts that no host counts,
@@ -47,7 +48,7 @@ struct AttemptState {
 
 impl CountedAttempt {
     fn state(&self) -> MutexGuard<'_, AttemptState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn end_wait(&self, state: &mut AttemptState) {

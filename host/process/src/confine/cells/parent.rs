@@ -4,13 +4,14 @@ use super::Ends;
 use super::bubblewrap::Bubblewrap;
 use super::plan::{self, Role};
 use crate::confine::Failure;
+use parking_lot::Mutex;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use std::io::Write as _;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::process::Stdio;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 #[derive(Default)]
 pub(super) struct Parent {
@@ -31,10 +32,7 @@ impl Parent {
             tracing::warn!(
                 "{name} cannot fork, so each of its turns loads its libraries anew: {why}"
             );
-            self.sockets
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .take();
+            self.sockets.lock().take();
         }
     }
 
@@ -45,7 +43,7 @@ impl Parent {
         ends: &Ends,
     ) -> Result<(), Failure> {
         let packet = [&ends.control, &ends.channel, &ends.output].map(OwnedFd::as_fd);
-        let mut sockets = self.sockets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sockets = self.sockets.lock();
         let has_ended = |error: &std::io::Error| {
             matches!(error.raw_os_error(), Some(libc::EPIPE | libc::ECONNRESET))
         };

@@ -24,10 +24,11 @@ use manes_format::value::Value;
 use manes_ledger::{Appended, BoxFuture, LedgerError, RecordSink};
 use manes_policy::function::FunctionId;
 use manes_system::System;
+use parking_lot::Mutex;
 use std::any::Any;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 type Instance = (Box<dyn Provider>, Journal);
 
@@ -113,7 +114,7 @@ impl RecordSink for WaitRecord {
     }
 
     fn append_in_background(&self, mut batch: Vec<Record>) -> Result<(), Vec<Record>> {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = batch.pop();
+        *self.0.lock() = batch.pop();
         Ok(())
     }
 }
@@ -180,12 +181,7 @@ impl LentProviders {
             .perform(caller, call)
             .await
             .unwrap_or_else(|failure| (Err(failure).into(), Vec::new()));
-        let wait = self
-            .wait
-            .0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let wait = self.wait.0.lock().take();
         let outcome = match answer.outcome {
             Ok(value) => OutcomeMessage::Returned(
                 value.as_ref().map(Value::to_bytes),

@@ -23,9 +23,10 @@ use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
 use manes_policy::grants::{Grants, HttpGrant};
 use manes_system::System;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The advice for an agent that uses something on the leader's machine.
 const IF_EVERYWHERE: &str =
@@ -69,10 +70,7 @@ impl DeploymentFactory {
             .as_ref()
             .ok_or("this host has no manifest")?;
         let project = self.recorded.project()?;
-        let mut last = self
-            .last_manifest
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_manifest.lock();
         let is_current = |last: &Arc<Manifest>| {
             last.stored == project
                 && last.folder == Manifest::at_place_of(file).folder

@@ -17,9 +17,10 @@ use manes_format::record::{Record, RecordKind};
 use manes_ledger::{Appended, BoxFuture, LedgerError, RecordSink};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Grants;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -154,7 +155,7 @@ impl AttemptLink {
     }
 
     fn state(&self) -> MutexGuard<'_, LinkState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Sends a message that a later leader does not need.

@@ -4,7 +4,8 @@
 //! because a refusal would also hit the first users of a new key.
 
 use super::keys::{Key, KeySource, Published};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, sleep_until};
@@ -120,7 +121,7 @@ impl KeyCache {
     }
 
     fn known(&self) -> MutexGuard<'_, KnownKeys> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if known.fetched.elapsed() > STALE_MAX {
             known.keys = Arc::default();
         }

@@ -7,6 +7,7 @@
 //! All functions are in one file, which only grows. Only the compiling process opens it, and only one process at a
 //! time. Each entry has a digest, so a damaged entry is compiled again.
 
+use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 use sha2::{Digest as _, Sha256};
 use std::borrow::Cow;
@@ -15,7 +16,6 @@ use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use wasmtime::CacheStore;
 
 /// Extension of the file, which is beside the cache folder. wasmtime deletes unknown files inside.
@@ -68,7 +68,7 @@ impl FunctionCache {
     }
 
     fn read(&self, key: &[u8]) -> Option<Vec<u8>> {
-        let entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.entries.lock();
         let position = *entries.positions.get(&digest(key))?;
         drop(entries);
         let mut header = [0; HEADER_BYTES];
@@ -84,7 +84,7 @@ impl FunctionCache {
         let length = u32::try_from(code.len()).map_err(io::Error::other)?;
         let key = digest(key);
         let entry = [&key[..], &length.to_le_bytes(), &digest(code), code].concat();
-        let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.entries.lock();
         self.file.write_all_at(&entry, entries.end)?;
         let position = entries.end;
         entries.positions.insert(key, position);
