@@ -166,7 +166,7 @@ fn prepare_folder(desk: &Desk, work: &Path) -> (String, String) {
 }
 
 /// Pages whose commands run in order, in [`super::tutorial`].
-const PAGES_RUN_IN_ORDER: [&str; 18] = [
+const PAGES_RUN_IN_ORDER: [&str; 19] = [
     "docs/capabilities.md",
     "docs/components.md",
     "docs/workflows.md",
@@ -175,6 +175,7 @@ const PAGES_RUN_IN_ORDER: [&str; 18] = [
     "examples/research/README.md",
     "examples/software-team/README.md",
     "docs/approvals.md",
+    "docs/rules.md",
     "docs/memory.md",
     "examples/notes/README.md",
     "examples/desk/README.md",

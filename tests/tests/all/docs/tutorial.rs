@@ -309,6 +309,7 @@ fn a_person_approves_the_payment_as_the_pages_show_it() {
     let files = ["bank", "files", "model.toml"];
     run_page_in("desk", &files, "examples/desk/README.md");
     run_page_in("desk", &files, "docs/approvals.md");
+    run_page_in("desk", &files, "docs/rules.md");
 }
 
 #[test]
@@ -363,6 +364,13 @@ fn run_page_with_languages(page: &'static str, desk: &Desk) {
 #[test]
 fn the_first_five_minutes_are_as_the_readme_says() {
     run_page("README.md");
+}
+
+#[test]
+fn a_role_gets_a_model_tools_and_documents() {
+    run_page("docs/models.md");
+    run_page("docs/tools.md");
+    run_page("docs/documents.md");
 }
 
 #[test]
