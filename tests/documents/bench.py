@@ -1,4 +1,4 @@
-"""Measures the search in documents. docs/documents.md has the results.
+"""Measures the search in documents. docs/benchmarks.md has the results.
 
     bench.py MANES quality       needs the packages onnxruntime, tokenizers<1 and huggingface_hub
     bench.py MANES PASSAGES...

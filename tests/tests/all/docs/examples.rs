@@ -166,7 +166,10 @@ fn prepare_folder(desk: &Desk, work: &Path) -> (String, String) {
 }
 
 /// Pages whose commands run in order, in [`super::tutorial`].
-const PAGES_RUN_IN_ORDER: [&str; 19] = [
+const PAGES_RUN_IN_ORDER: [&str; 22] = [
+    "docs/models.md",
+    "docs/tools.md",
+    "docs/documents.md",
     "docs/capabilities.md",
     "docs/components.md",
     "docs/workflows.md",
