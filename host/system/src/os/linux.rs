@@ -107,16 +107,17 @@ pub fn mappings_max() -> Option<u64> {
     number(Path::new("/proc/sys/vm/max_map_count"))
 }
 
-/// A file without a name, on the disk of `folder` or else in memory. A fault in a mapped file kills the process if a tmpfs is full or
-/// a server is gone, so such folders are not used.
-pub(super) fn file_for_mapping(folder: Option<&Path>) -> io::Result<File> {
+/// True if files in the folder are safe to map. A fault in a mapped file kills the process if a tmpfs is full or a server is gone.
+pub(super) fn is_local_disk(folder: &Path) -> bool {
     const TMPFS: FsWord = 0x0102_1994;
+    rustix::fs::statfs(folder).is_ok_and(|found| found.f_type != TMPFS)
+        && !is_shared_file_system(folder)
+}
+
+/// A file without a name, on the disk of `folder` or else in memory.
+pub(super) fn file_for_mapping(folder: Option<&Path>) -> io::Result<File> {
     match folder {
-        Some(folder)
-            if rustix::fs::statfs(folder)?.f_type != TMPFS && !is_shared_file_system(folder) =>
-        {
-            tempfile::tempfile_in(folder)
-        }
+        Some(folder) if is_local_disk(folder) => tempfile::tempfile_in(folder),
         _ => Ok(memfd_create("manes-image", MemfdFlags::CLOEXEC)?.into()),
     }
 }

@@ -92,9 +92,14 @@ fn setting<const N: usize>(name: &CStr) -> Option<[u8; N]> {
     (result == 0 && length == N).then_some(value)
 }
 
+/// True if files in the folder are safe to map.
+pub(super) fn is_local_disk(folder: &Path) -> bool {
+    !is_shared_file_system(folder)
+}
+
 /// A file without a name, in `folder` or else among the temporary files.
 pub(super) fn file_for_mapping(folder: Option<&Path>) -> io::Result<File> {
-    let local = folder.filter(|folder| !is_shared_file_system(folder));
+    let local = folder.filter(|folder| is_local_disk(folder));
     local.map_or_else(tempfile::tempfile, tempfile::tempfile_in)
 }
 

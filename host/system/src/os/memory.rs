@@ -5,17 +5,21 @@
 //! they are in swap or being moved, and each of them is restored. `just test-fresh-memory` checks that it misses none.
 
 mod addresses;
+mod changes;
+
+pub use changes::Changes;
 
 use super::{is_linux, native};
 use addresses::Addresses;
 use rustix::param::page_size;
 use std::fs::File;
-use std::io::{self, BufWriter, Seek as _, SeekFrom, Write as _};
+use std::io::{self, BufWriter, Seek as _, SeekFrom, Write};
+use std::os::fd::AsRawFd as _;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-/// The unit in which changes are kept. An interpreter changes a few words in each of many pages.
-const LINE: usize = 64;
+/// Linux caches a file in pieces as large as its writes, and one page in use keeps its whole piece in memory.
+const PIECE_BYTES: usize = 64 << 10;
 /// A longer run of zeros becomes a hole in the file.
 static ZEROS: [u8; 64 << 10] = [0; _];
 
@@ -34,14 +38,14 @@ impl Image {
     /// There is room neither in the folder nor in memory.
     pub fn new(folder: Option<&Path>, size: usize, parts: &[(usize, &[u8])]) -> io::Result<Self> {
         let write = |folder| {
-            let mut file = BufWriter::with_capacity(1 << 20, native::file_for_mapping(folder)?);
+            let mut file = BufWriter::with_capacity(PIECE_BYTES, native::file_for_mapping(folder)?);
             let mut end = 0;
             for &(offset, bytes) in parts {
                 match offset.checked_sub(end).and_then(|gap| ZEROS.get(..gap)) {
                     Some(zeros) => file.write_all(zeros)?,
                     None => drop(file.seek(SeekFrom::Start(offset as u64))?),
                 }
-                file.write_all(bytes)?;
+                write_in_pieces(&mut file, bytes)?;
                 if offset + bytes.len() < end {
                     file.seek(SeekFrom::Start(end as u64))?;
                 }
@@ -62,16 +66,33 @@ impl Image {
     }
 }
 
+fn write_in_pieces(file: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
+    bytes
+        .chunks(PIECE_BYTES)
+        .try_for_each(|piece| file.write_all(piece))
+}
+
+/// Lets `map` open a file with this content. The file has no name, and is never written again.
+/// `None` if the kernel could not evict its pages to the disk of `folder`, or if a step fails.
+pub fn map_from_disk<T>(
+    folder: &Path,
+    content: impl FnOnce() -> Option<Vec<u8>>,
+    map: impl FnOnce(&Path) -> Option<T>,
+) -> Option<T> {
+    if !is_linux() || !native::is_local_disk(folder) {
+        return None;
+    }
+    let mut file = tempfile::tempfile_in(folder).ok()?;
+    write_in_pieces(&mut file, &content()?).ok()?;
+    map(format!("/proc/self/fd/{}", file.as_raw_fd()).as_ref())
+}
+
 /// A private copy of an image that equals it, and belongs to no memory.
 #[derive(Debug)]
 pub struct Pages {
     addresses: Addresses,
     image: Arc<Image>,
 }
-
-/// The lines in which a memory differs from its image, with their numbers.
-#[derive(Debug, Default)]
-pub struct Changes(Box<[(usize, [u8; LINE])]>);
 
 /// A memory that grows in place. Whoever uses its [pointer](Self::start) must not do so while one of its functions runs.
 #[derive(Debug)]
@@ -154,7 +175,7 @@ impl Memory {
             Err(_) if !self.addresses.shown().is_empty() => return Ok(None),
             moved => moved?,
         }
-        let mut changed = Vec::new();
+        let mut changed = Changes::default();
         for offset in private {
             let range = offset..offset + page_size();
             let both = addresses
@@ -166,19 +187,13 @@ impl Memory {
                 page.copy_from_slice(original);
                 continue;
             }
-            let lines = page
-                .as_chunks_mut::<LINE>()
-                .0
-                .iter_mut()
-                .zip(original.as_chunks::<LINE>().0);
-            for (number, (line, original)) in (offset / LINE..).zip(lines) {
-                if line != original {
-                    changed.push((number, std::mem::replace(line, *original)));
-                }
-            }
+            changed
+                .take_from(offset, page, original)
+                .ok_or(io::ErrorKind::InvalidData)?;
         }
         if let Some(changes) = changes {
-            *changes = Changes(changed.into());
+            changed.shrink_to_fit();
+            *changes = changed;
         }
         Ok(Some(Pages { addresses, image }))
     }
@@ -195,11 +210,9 @@ impl Memory {
             }
             _ => return Err(io::ErrorKind::InvalidInput.into()),
         }
-        let lines = self.addresses.shown_mut().as_chunks_mut().0;
-        for (number, line) in &changes.0 {
-            *lines.get_mut(*number).ok_or(io::ErrorKind::InvalidInput)? = *line;
-        }
-        Ok(())
+        changes
+            .apply(self.addresses.shown_mut())
+            .ok_or(io::ErrorKind::InvalidInput.into())
     }
 }
 
@@ -210,7 +223,7 @@ pub fn can_move_pages() -> bool {
         let (size, mut changes) = (page_size(), Changes::default());
         let mut memory = Memory::new(Some(Image::new(None, size, &[])?.into()), size, 0)?;
         memory.addresses.shown_mut().fill(1);
-        Ok(memory.give_up(size, Some(&mut changes))?.is_some() && changes.0.len() == size / LINE)
+        Ok(memory.give_up(size, Some(&mut changes))?.is_some() && changes.changed_bytes() == size)
     }
     static WORKS: LazyLock<bool> = LazyLock::new(|| is_linux() && trial().unwrap_or(false));
     *WORKS

@@ -93,6 +93,37 @@ fn pages_that_the_kernel_moves_are_saved_and_restored() -> Result<()> {
     while_compacting(|| crowd(800, |_| Ok(())))
 }
 
+#[tokio::test(start_paused = true)]
+async fn every_combination_of_changed_words_in_a_line_is_saved_and_restored() -> Result<()> {
+    let size = 64 << 16;
+    let (lanes, image) = lanes(1, size);
+    let (mut first, mut expected) = (lanes.memory().await?, image.clone());
+    for (number, line) in expected.chunks_mut(64).enumerate() {
+        for word in (0..16).filter(|word| number & (1 << word) != 0) {
+            line[word * 4 + number / 7 % 4] ^= ((number + word) % 255 + 1) as u8;
+        }
+    }
+    // In the second round, the guest undoes its changes.
+    for content in [&expected, &image] {
+        bytes(&mut first, size).copy_from_slice(content);
+        {
+            let mut waiting = pin!(wait(&first, WAIT * 10));
+            assert!(timeout(WAIT, &mut waiting).await.is_err());
+            let mut second = lanes.memory().await?;
+            assert_eq!(is_accessible(&first), !can_move_pages());
+            assert!(bytes(&mut second, size) == image);
+            bytes(&mut second, size).fill(0xAB);
+            tokio::try_join!(waiting, async {
+                // The first guest takes the lane back, and this wait is then cancelled.
+                drop(timeout(WAIT * 20, wait(&second, WAIT * 100)).await);
+                Ok(())
+            })?;
+        }
+        assert!(bytes(&mut first, size) == content);
+    }
+    Ok(())
+}
+
 /// True if the guest could use its memory now.
 fn is_accessible(memory: &GuestMemory) -> bool {
     let maps = std::fs::read_to_string("/proc/self/maps").unwrap();

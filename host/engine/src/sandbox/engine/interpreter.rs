@@ -3,7 +3,7 @@
 use super::{LoadError, MEMORIES_MAX, WasmEngine, compile, pool_share};
 use crate::sandbox::memory::split::Split;
 use manes_format::ids::Digest;
-use manes_system::os::memory::Image;
+use manes_system::os::memory::{Image, map_from_disk};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::path::Path;
@@ -64,7 +64,8 @@ impl Interpreter {
             return Ok(None);
         };
         let code = shared(&wasm.shared.code, Digest::of(&split.code), || {
-            compile(wasm, &split.code, Some(bytes.len()))
+            let code = compile(wasm, &split.code, Some(bytes.len()))?;
+            Ok(on_disk(wasm, &code).unwrap_or(code))
         })?;
         let memories = code
             .resources_required()
@@ -81,6 +82,17 @@ impl Interpreter {
         });
         Ok(Some(Self { code, memory }))
     }
+}
+
+/// The same code, mapped from a file, because a program never runs most of its interpreter. A disk may be full, or forbid execution.
+#[expect(unsafe_code, reason = "wasmtime trusts compiled code")]
+fn on_disk(wasm: &WasmEngine, code: &Component) -> Option<Component> {
+    map_from_disk(
+        wasm.cache.as_deref()?,
+        || code.serialize().ok(),
+        // SAFETY: the file contains what this engine has just serialised, and never changes.
+        |file| unsafe { Component::deserialize_file(code.engine(), file) }.ok(),
+    )
 }
 
 fn shared<T>(

@@ -1,7 +1,7 @@
 //! Lets the instances of one program share a few sets of resident pages, the *lanes*.
 //!
 //! An instance needs a lane to compute. If all are in use, it takes the lane of an instance that waits in a call. That one keeps only
-//! the lines that it has changed, and gets some lane back before its call returns. A guest cannot notice this, except by the time.
+//! the words that it has changed, and gets some lane back before its call returns. A guest cannot notice this, except by the time.
 //! A guest that only yields never loses its lane.
 
 use super::{GUARD_BYTES, ROOM_BYTES, exhausted};
