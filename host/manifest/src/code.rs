@@ -1,6 +1,6 @@
 //! `[code]`, and the capabilities that interpret the code of models.
 
-use super::{CapabilitySection, Manifest, built_component};
+use super::{CapabilitySection, Invalid, Manifest, built_component};
 use manes_engine::content::snippet::{LANGUAGES, SERVER, SETTING};
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::{LimitKey, Limits};
@@ -37,17 +37,16 @@ impl Manifest {
     }
 
     /// Adds a capability for each language that a rule names, unless the manifest has its own server `code`.
-    pub(super) fn add_interpreters(&mut self) -> Result<(), ([String; 3], String)> {
-        let invalid = |path: [&str; 3], why: String| Err((path.map(str::to_owned), why));
+    pub(super) fn add_interpreters(&mut self) -> Result<(), Invalid> {
         let limits = &self.code.limits;
         if let Some(other) = LimitKey::ALL
             .into_iter()
             .find(|key| !applies(*key) && key.of(limits) != key.of(&Limits::default()))
         {
-            return invalid(
-                [SERVER, "limits", other.key()],
-                "code has only the limits memory_mib and fuel".to_owned(),
-            );
+            return Err(Invalid::at(
+                &[SERVER, "limits", other.key()],
+                "code has only the limits memory_mib and fuel",
+            ));
         }
         if self.has_server(SERVER) {
             return Ok(());
@@ -68,10 +67,10 @@ impl Manifest {
                     .config
                     .get(SECTION_SETTING)
                     .map_or("agent", String::as_str);
-                return invalid(
-                    [section, name, "restrict"],
+                return Err(Invalid::at(
+                    &[section, name, "restrict"],
                     format!("there is no tool code/{tool}; write code/python or code/javascript"),
-                );
+                ));
             }
             for rule in agent
                 .tools
@@ -87,13 +86,13 @@ impl Manifest {
                         .config
                         .get(SECTION_SETTING)
                         .map_or("agent", String::as_str);
-                    return invalid(
-                        [section, name, "tools"],
+                    return Err(Invalid::at(
+                        &[section, name, "tools"],
                         format!(
                             "there is no tool {}; write \"code/python\" or \"code/javascript\"",
                             rule.name()
                         ),
-                    );
+                    ));
                 }
                 own.extend(matching);
             }
@@ -111,12 +110,12 @@ impl Manifest {
                 ..CapabilitySection::of_kind(SERVER)
             };
             if self.capability.insert(name.clone(), section).is_some() {
-                return invalid(
-                    ["capability", &name, "component"],
+                return Err(Invalid::at(
+                    &["capability", &name, "component"],
                     format!(
                         "the tool code/{language} needs the name {name}; rename this capability"
                     ),
-                );
+                ));
             }
         }
         Ok(())

@@ -1,10 +1,19 @@
-//! The files of a component: the component itself and its sources.
+//! What agents and capabilities have in common: a component, its sources and its settings.
 
-use super::{AgentSection, CapabilitySection, Manifest, REGISTRY_SCHEME};
+use super::{AgentSection, CapabilitySection, Invalid, Manifest, REGISTRY_SCHEME};
+use manes_engine::provider::ComponentConfig;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// The folder for components with a `source`. Relative paths start at the manifest's folder.
 pub const BUILD_FOLDER: &str = ".manes/build";
+/// The component that executes workflows. `manes` writes this file before it reads components.
+pub const WORKFLOW_COMPONENT: &str = ".manes/build/host/workflow.wasm";
+/// The component of roles.
+pub const ROLE_COMPONENT: &str = ".manes/build/host/role.wasm";
 
 /// The files of an agent or a capability, as the manifest names them.
 #[derive(Debug, Clone, Copy)]
@@ -84,9 +93,8 @@ impl Manifest {
         }
     }
 
-    /// Checks that each component has a file, and one way to build it. An error names the section, the
-    /// component and the invalid key.
-    pub(super) fn check_components(&self) -> Result<(), ([&str; 3], String)> {
+    /// Checks that each component has a file, and one way to build it.
+    pub(super) fn check_components(&self) -> Result<(), Invalid> {
         for files in self.components() {
             let name = files.name;
             let section = if files.is_agent {
@@ -99,7 +107,7 @@ impl Manifest {
                     "{section} {name} has no code; add a source file, as in source = \"main.py\", or a \
                      component, as in component = \"{name}.wasm\""
                 );
-                return Err(([section, name, "component"], message));
+                return Err(Invalid::at(&[section, name, "component"], message));
             }
             let is_package = files
                 .component
@@ -109,14 +117,14 @@ impl Manifest {
                     "{section} {name} comes from a registry, so it cannot be built; remove `source` and `build`, or \
                      `component`"
                 );
-                return Err(([section, name, "component"], message));
+                return Err(Invalid::at(&[section, name, "component"], message));
             }
             if files.source.is_some() && files.build.is_some() {
                 let message = format!(
                     "{section} {name} has both `source` and `build`; remove `build`, because `source` \
                      already says how to build the component"
                 );
-                return Err(([section, name, "build"], message));
+                return Err(Invalid::at(&[section, name, "build"], message));
             }
         }
         Ok(())
@@ -127,4 +135,22 @@ impl Manifest {
 #[must_use]
 pub fn built_component(name: &str) -> PathBuf {
     Path::new(BUILD_FOLDER).join(format!("{name}.wasm"))
+}
+
+/// Reads settings. Agents get all of them as text, and lists and tables as JSON.
+pub(super) fn settings<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<ComponentConfig, D::Error> {
+    let mut config = BTreeMap::new();
+    for (key, value) in BTreeMap::<String, toml::Value>::deserialize(deserializer)? {
+        let text = match value {
+            toml::Value::String(text) => text,
+            nested @ (toml::Value::Array(_) | toml::Value::Table(_)) => {
+                serde_json::to_string(&nested).map_err(D::Error::custom)?
+            }
+            plain => plain.to_string(),
+        };
+        config.insert(key, text);
+    }
+    Ok(Arc::new(config))
 }

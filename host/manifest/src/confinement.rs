@@ -1,6 +1,6 @@
 //! The folders of MCP programs that run confined.
 
-use super::{Manifest, McpSection, NativeSection, native_name, workspace_name};
+use super::{Invalid, Manifest, McpSection, NativeSection, native_name, workspace_name};
 use crate::outside::{OutsideSection, outside_name};
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
 use schemars::JsonSchema;
@@ -43,8 +43,8 @@ impl McpSection {
             .map_or_else(|| project.to_owned(), |cwd| project.join(cwd))
     }
 
-    /// A key that has no effect on this kind of server, and the reason.
-    pub(super) fn misplaced_key(&self) -> Option<(&'static str, &'static str)> {
+    /// Refuses a key that has no effect on this kind of server.
+    pub(super) fn check_misplaced_keys(&self) -> Result<(), Invalid> {
         let is_for_url =
             !self.headers.is_empty() || self.client_id.is_some() || !self.scopes.is_empty();
         let is_for_source = !(self.args.is_empty()
@@ -52,23 +52,23 @@ impl McpSection {
             && self.secrets.is_empty()
             && self.limits.changed().is_empty());
         match self.url {
-            _ if is_for_source => Some((
+            _ if is_for_source => Err(Invalid::key(
                 "command",
                 "`args`, `http`, `secrets` and `limits` are for a server with `source`; write the arguments of a program in `command`",
             )),
-            Some(_) if self.is_confined() || self.cwd.is_some() => Some((
+            Some(_) if self.is_confined() || self.cwd.is_some() => Err(Invalid::key(
                 "url",
                 "`cwd`, `connect`, `directories` and `network` are for a `command`, and cannot limit a server at a `url`",
             )),
-            None if self.network == Some(true) && self.connect.is_some() => Some((
+            None if self.network == Some(true) && self.connect.is_some() => Err(Invalid::key(
                 "connect",
                 "`network = true` allows every address; remove it to allow only those in `connect`",
             )),
-            None if is_for_url => Some((
+            None if is_for_url => Err(Invalid::key(
                 "command",
                 "`headers`, `client_id` and `scopes` are for a server at a `url`",
             )),
-            _ => None,
+            _ => Ok(()),
         }
     }
 }

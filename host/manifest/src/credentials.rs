@@ -1,9 +1,15 @@
-//! Reads the credentials that a manifest names.
+//! Reads the credentials that a manifest names. No other part of this crate runs a command or sends a request.
 
-use crate::{Manifest, SecretReference, SecretValue};
+pub(crate) mod section;
+pub(crate) mod user_secrets;
+
+use crate::{Manifest, SecretReference, SecretSection, SecretValue, VariableValue};
+use http::{HeaderMap, HeaderName, HeaderValue};
 use manes_engine::provider::renewable::{Reading, Renewable};
 use manes_engine::provider::{SendableSecret, SendableValue};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::process::Command;
 use std::sync::Arc;
 
 const NO_SECTION: &str = "the manifest has no section";
@@ -124,5 +130,84 @@ impl Manifest {
         })?;
         let value = section.read(&self.folder);
         value.map_err(|why| format!("cannot read the secret {name}: {why}"))
+    }
+
+    /// Reads a value. Adds it to `secrets` if it is a credential.
+    ///
+    /// # Errors
+    /// The secret cannot be read.
+    pub fn variable(
+        &self,
+        value: &VariableValue,
+        secrets: &mut Vec<SecretValue>,
+    ) -> Result<SecretValue, String> {
+        match value {
+            VariableValue::Text(text) => Ok(SecretValue::new(text.clone())),
+            VariableValue::Secret(reference) => {
+                let secret = self.secret(reference)?;
+                secrets.push(secret.clone());
+                Ok(secret)
+            }
+        }
+    }
+
+    /// Reads the `headers` of a section, and adds the credentials among them to `secrets`.
+    ///
+    /// # Errors
+    /// A header is invalid, or its credential cannot be read.
+    pub fn headers(
+        &self,
+        headers: &BTreeMap<String, VariableValue>,
+        secrets: &mut Vec<SecretValue>,
+    ) -> Result<HeaderMap, String> {
+        let mut found = Vec::new();
+        let header = |(name, value): (&String, _)| {
+            let invalid = || format!("headers: {name:?} is not a valid header");
+            let mut value = HeaderValue::from_str(self.variable(value, &mut found)?.reveal())
+                .map_err(|_| invalid())?;
+            value.set_sensitive(true);
+            Ok((HeaderName::try_from(name).map_err(|_| invalid())?, value))
+        };
+        let headers = headers.iter().map(header).collect();
+        secrets.extend(
+            found
+                .iter()
+                .cloned()
+                .chain(found.iter().filter_map(SecretValue::token)),
+        );
+        headers
+    }
+}
+
+impl SecretSection {
+    /// Reads the credential. `folder` is the manifest's folder.
+    fn read(&self, folder: &Path) -> Result<SecretValue, String> {
+        if self.per_user {
+            return Err("it is fetched for each user, and there is no user here".to_owned());
+        }
+        let value = if let Some(name) = &self.env {
+            crate::dotenv::credential(folder, name)?
+        } else if let Some(file) = &self.file {
+            let path = folder.join(file);
+            crate::text_file::read(&path)
+                .map_err(|error| format!("failed to read {}: {error}", path.display()))?
+        } else if let Some((program, arguments)) = self.command.split_first() {
+            let output = Command::new(program)
+                .args(arguments)
+                .current_dir(folder)
+                .output()
+                .map_err(|error| format!("failed to run {program}: {error}"))?;
+            if !output.status.success() {
+                return Err(format!("{program} failed with {}", output.status));
+            }
+            String::from_utf8(output.stdout)
+                .map_err(|_| format!("{program} printed text that is not UTF-8"))?
+        } else {
+            String::new()
+        };
+        match value.trim() {
+            "" => Err("it is empty".to_owned()),
+            value => Ok(SecretValue::new(value.to_owned())),
+        }
     }
 }

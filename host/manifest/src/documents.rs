@@ -1,6 +1,6 @@
 //! `[documents.NAME]`: a folder that agents can search.
 
-use super::{Manifest, check_name};
+use super::{Invalid, Manifest, check_name};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -19,9 +19,9 @@ pub struct DocumentsSection {
 }
 
 impl Manifest {
-    pub(super) fn check_documents(&self) -> Result<(), ([&str; 3], String)> {
+    pub(super) fn check_documents(&self) -> Result<(), Invalid> {
         for (name, section) in &self.documents {
-            let at = |key| move |message| (["documents", name.as_str(), key], message);
+            let at = |key| move |message: String| Invalid::at(&["documents", name, key], message);
             check_name(name).map_err(at("directory"))?;
             if let Some(model) = section
                 .model

@@ -1,6 +1,6 @@
 //! The sections for other machines: `[webhook.NAME]` and `[notify.GROUP]`.
 
-use super::{Manifest, SecretReference, VariableValue, check_name};
+use super::{Invalid, Manifest, SecretReference, VariableValue, check_name};
 use manes_policy::topic::Topic;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -46,11 +46,9 @@ pub struct NotifySection {
 }
 
 impl Manifest {
-    /// Checks these sections, and `unstreamed`. An error has the path of the invalid key.
-    pub(super) fn check_front_door(&self) -> Result<(), (Vec<String>, String)> {
-        let wrong = |path: &[&str], message| {
-            Err((path.iter().map(|&part| part.to_owned()).collect(), message))
-        };
+    /// Checks these sections, and `unstreamed`.
+    pub(super) fn check_front_door(&self) -> Result<(), Invalid> {
+        let wrong = |path: &[&str], message: String| Err(Invalid::at(path, message));
         let check_secret = |path: &[&str], SecretReference(name): &_| match self
             .secret
             .contains_key(name)

@@ -3,7 +3,7 @@
 //! A manifest can name a component as `oci://REGISTRY/NAME:TAG`. `manes pull` downloads it and records its digest
 //! here. So a tag that changes later has no effect, and no other command needs the registry.
 
-use super::{Manifest, ManifestError};
+use super::{Invalid, Manifest, ManifestError};
 use manes_format::ids::Digest;
 use manes_system::write_into_project;
 use serde::{Deserialize, Serialize};
@@ -92,11 +92,8 @@ impl Manifest {
             .filter_map(|files| package(files.component))
     }
 
-    /// Replaces each address by the path of the downloaded component. An error names the section and the component.
-    pub(super) fn use_downloaded(
-        &mut self,
-        lock: &ComponentLock,
-    ) -> Result<(), (&'static str, String, String)> {
+    /// Replaces each address by the path of the downloaded component.
+    pub(super) fn use_downloaded(&mut self, lock: &ComponentLock) -> Result<(), Invalid> {
         let folder = self.folder.clone();
         let find = |component: &Path| {
             let address = package(component)?;
@@ -108,13 +105,15 @@ impl Manifest {
         };
         for (name, section) in &mut self.agent {
             if let Some(path) = find(&section.component) {
-                let path = path.map_err(|message| ("agent", name.clone(), message))?;
+                let path =
+                    path.map_err(|message| Invalid::at(&["agent", name, "component"], message))?;
                 section.package = Some(std::mem::replace(&mut section.component, path));
             }
         }
         for (name, section) in &mut self.capability {
             if let Some(path) = find(&section.component) {
-                let path = path.map_err(|message| ("capability", name.clone(), message))?;
+                let path = path
+                    .map_err(|message| Invalid::at(&["capability", name, "component"], message))?;
                 section.package = Some(std::mem::replace(&mut section.component, path));
             }
         }

@@ -1,6 +1,6 @@
 //! `[memory]`: settings for the memory of all agents.
 
-use super::Manifest;
+use super::{Invalid, Manifest};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -15,10 +15,10 @@ pub struct MemorySection {
 }
 
 impl Manifest {
-    pub(super) fn check_memory(&self) -> Result<(), (Vec<String>, String)> {
+    pub(super) fn check_memory(&self) -> Result<(), Invalid> {
         match &self.memory.model {
-            Some(model) if !self.model.contains_key(model) => Err((
-                vec!["memory".to_owned(), "model".to_owned()],
+            Some(model) if !self.model.contains_key(model) => Err(Invalid::at(
+                &["memory", "model"],
                 format!("the manifest has no section [model.{model}]"),
             )),
             _ => Ok(()),

@@ -1,7 +1,8 @@
 //! `[model.NAME]`: a language model.
 
-use super::services::{SecretReference, VariableValue};
-use super::{CONCURRENCY_MAX, Manifest, SECONDS_MAX, order};
+use super::{
+    CONCURRENCY_MAX, Invalid, Manifest, SECONDS_MAX, SecretReference, VariableValue, order,
+};
 use manes_format::ids::Digest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
@@ -234,7 +235,7 @@ impl ModelSection {
     }
 
     /// Refuses the keys for clouds where they would have no effect, or would send a credential to another company.
-    fn check_cloud(&self) -> Result<(), (&'static str, &'static str)> {
+    fn check_cloud(&self) -> Result<(), Invalid> {
         let (cloud, signs) = (self.cloud(), self.auth == Some(CloudAuth::Aws));
         let keys = [
             (
@@ -258,19 +259,24 @@ impl ModelSection {
         ];
         for (key, value, applies, why) in keys {
             match value.as_deref() {
-                Some("") => return Err((key, "the value is empty; set one, or remove the line")),
-                Some(_) if !applies => return Err((key, why)),
+                Some("") => {
+                    return Err(Invalid::key(
+                        key,
+                        "the value is empty; set one, or remove the line",
+                    ));
+                }
+                Some(_) if !applies => return Err(Invalid::key(key, why)),
                 _ => {}
             }
         }
         if self.auth.is_some() && self.auth != cloud && self.url.is_none() {
-            return Err((
+            return Err(Invalid::key(
                 "auth",
                 "\"aws\" belongs to bedrock/MODEL, and \"google\" to vertex/MODEL; any other provider needs a `url` in that cloud",
             ));
         }
         if signs && self.key.is_some() {
-            return Err((
+            return Err(Invalid::key(
                 "key",
                 "auth = \"aws\" signs requests instead of sending a key; remove one of the two",
             ));
@@ -279,14 +285,10 @@ impl ModelSection {
     }
 
     /// Checks the settings of requests.
-    ///
-    /// # Errors
-    /// The key, and the reason.
-    pub(super) fn check(&self) -> Result<(), (&'static str, String)> {
+    pub(super) fn check(&self) -> Result<(), Invalid> {
         // A script may stand in for the model of a section.
         if !self.uses.starts_with("script") {
-            self.check_cloud()
-                .map_err(|(key, why)| (key, why.to_owned()))?;
+            self.check_cloud()?;
         }
         if let Some(effort) = self
             .reasoning_effort
@@ -294,7 +296,7 @@ impl ModelSection {
             .filter(|effort| !EFFORTS.contains(effort))
         {
             let known = EFFORTS.join(", ");
-            return Err((
+            return Err(Invalid::key(
                 "reasoning_effort",
                 format!("{effort:?} is not an effort; write one of: {known}"),
             ));
@@ -308,7 +310,7 @@ impl ModelSection {
             let message = format!(
                 "the host sets the field {field} itself; use `uses` for the model, and `max_tokens` for the length of answers"
             );
-            return Err(("extra_body", message));
+            return Err(Invalid::key("extra_body", message));
         }
         Ok(())
     }

@@ -7,10 +7,9 @@ pub use files::ApiFiles;
 
 use super::services::timeout_s_default;
 use super::{
-    CONCURRENCY_MAX, MCP_CONCURRENCY_DEFAULT, Manifest, SECONDS_MAX, SecretReference, SecretValue,
+    CONCURRENCY_MAX, Invalid, MCP_CONCURRENCY_DEFAULT, Manifest, SECONDS_MAX, SecretReference,
     VariableValue, check_concurrency, check_name, check_seconds,
 };
-use http::{HeaderMap, HeaderName, HeaderValue};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -67,9 +66,9 @@ pub struct OpenApiSection {
 }
 
 impl Manifest {
-    pub(super) fn check_apis(&self) -> Result<(), ([&str; 3], String)> {
+    pub(super) fn check_apis(&self) -> Result<(), Invalid> {
         for (name, api) in &self.openapi {
-            let at = |key| move |message| (["openapi", name.as_str(), key], message);
+            let at = |key| move |message: String| Invalid::at(&["openapi", name, key], message);
             check_name(name).map_err(at("spec"))?;
             check_seconds(api.timeout_s).map_err(at("timeout_s"))?;
             check_concurrency(api.concurrency).map_err(at("concurrency"))?;
@@ -88,32 +87,5 @@ impl Manifest {
             }
         }
         Ok(())
-    }
-
-    /// Reads the `headers` of a section, and adds the credentials among them to `secrets`.
-    ///
-    /// # Errors
-    /// A header is invalid, or its credential cannot be read.
-    pub fn headers(
-        &self,
-        headers: &BTreeMap<String, VariableValue>,
-        secrets: &mut Vec<SecretValue>,
-    ) -> Result<HeaderMap, String> {
-        let mut found = Vec::new();
-        let header = |(name, value): (&String, _)| {
-            let invalid = || format!("headers: {name:?} is not a valid header");
-            let mut value = HeaderValue::from_str(self.variable(value, &mut found)?.reveal())
-                .map_err(|_| invalid())?;
-            value.set_sensitive(true);
-            Ok((HeaderName::try_from(name).map_err(|_| invalid())?, value))
-        };
-        let headers = headers.iter().map(header).collect();
-        secrets.extend(
-            found
-                .iter()
-                .cloned()
-                .chain(found.iter().filter_map(SecretValue::token)),
-        );
-        headers
     }
 }

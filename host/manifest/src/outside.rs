@@ -1,7 +1,8 @@
 //! `[agent.NAME.outside]`, and the rules for the tools that a program defines itself.
 
-use crate::services::VariableValue;
-use crate::{AgentSection, ProgramDirectory, check_concurrency, check_seconds, storable};
+use crate::{
+    AgentSection, ProgramDirectory, VariableValue, check_concurrency, check_seconds, storable,
+};
 use manes_engine::content::own::{self, Wanted};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

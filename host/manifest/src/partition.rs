@@ -2,20 +2,13 @@
 
 mod shared_state;
 
-use crate::{MCP_CONCURRENCY_DEFAULT, Manifest, place};
+use crate::{Invalid, MCP_CONCURRENCY_DEFAULT, Manifest, place};
 use manes_engine::content::shares::{self, Undivided};
 use manes_policy::budget::{Budget, Budgets};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 pub(super) const PARTITIONS_MAX: u32 = 64;
-
-/// The path of a key, and why it is refused.
-type Refusal = (Vec<String>, String);
-
-fn refusal(path: &[&str], why: String) -> Refusal {
-    (path.iter().map(|&part| part.to_owned()).collect(), why)
-}
 
 /// One of the ledgers among which a service divides its users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,7 +51,7 @@ impl Manifest {
         }
         if partition.is_divided() {
             let whole = self.whole.take().unwrap_or_else(|| Arc::new(self));
-            self = whole.share(count).map_err(|(_, why)| why)?;
+            self = whole.share(count).map_err(|invalid| invalid.message)?;
             self.whole = Some(whole);
         }
         if partition.number > 0 {
@@ -94,21 +87,21 @@ impl Manifest {
         self.whole.as_deref().unwrap_or(self)
     }
 
-    pub(super) fn check_partitions(&self) -> Result<(), Refusal> {
+    pub(super) fn check_partitions(&self) -> Result<(), Invalid> {
         match self.partitions {
             None | Some(1) => Ok(()),
             Some(count @ 2..=PARTITIONS_MAX) => {
                 self.refuse_shared_state()?;
                 self.share(count).map(drop)
             }
-            Some(_) => Err(refusal(
+            Some(_) => Err(Invalid::at(
                 &["partitions"],
                 format!("partitions must be from 1 to {PARTITIONS_MAX}"),
             )),
         }
     }
 
-    fn share(&self, count: u32) -> Result<Self, Refusal> {
+    fn share(&self, count: u32) -> Result<Self, Invalid> {
         let divide = |path @ [_, _, key]: [&str; 3], limit: u32| {
             let share = limit.checked_div(count).filter(|share| *share > 0);
             share.ok_or_else(|| {
@@ -116,7 +109,7 @@ impl Manifest {
                     "a {key} of {limit} cannot be divided among {count} partitions, because each needs at least 1; \
                      write {key} = {count} or more"
                 );
-                refusal(&path, why)
+                Invalid::at(&path, why)
             })
         };
         let concurrency = |kind: &str, name: &str, limit: Option<u32>| {
@@ -164,14 +157,14 @@ impl Manifest {
     }
 }
 
-fn budgets(path: &[&str], written: &[Budget], count: u32) -> Result<Vec<Budget>, Refusal> {
+fn budgets(path: &[&str], written: &[Budget], count: u32) -> Result<Vec<Budget>, Invalid> {
     let share = |(index, budget): (usize, &Budget)| {
         shares::of_budget(budget, count).ok_or_else(|| {
             let why = format!(
                 "the budget \"{budget}\" is too small to be divided among {count} partitions, which count separately; \
                  raise it, or use a budget per user or per flow"
             );
-            refusal(&[path, &[&index.to_string()]].concat(), why)
+            Invalid::at(&[path, &[&index.to_string()]].concat(), why)
         })
     };
     written.iter().enumerate().map(share).collect()

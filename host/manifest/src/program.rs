@@ -4,7 +4,7 @@ pub(crate) mod native;
 pub(crate) mod setting;
 
 use self::setting::{PROGRAM_SETTING, ProgramSetting};
-use super::{AgentSection, Manifest, ModelSection, add_result, dotenv};
+use super::{AgentSection, Invalid, Manifest, ModelSection, add_result, dotenv};
 use manes_engine::content::http::SERVE_SETTING;
 use manes_engine::content::own;
 use manes_engine::deploy::VARIABLE_SETTINGS;
@@ -25,9 +25,6 @@ const OTHERS: &str = "*";
 const EMBEDDINGS: &str = "embeddings";
 /// The size from which a component would leave too little of the usual memory for its work, in MiB.
 const LARGE_MIB: u64 = 24;
-
-/// The invalid key, and the reason.
-type Invalid = (&'static str, String);
 
 impl AgentSection {
     /// The limits of the agent, if its component has this size. Most of a large component becomes its memory.
@@ -72,7 +69,7 @@ impl AgentSection {
         if function.trim().is_empty() || function.contains('\0') || function == crate::MCP_FUNCTION
         {
             let why = "`function` is a name in the source file, such as \"answer\", or an expression, such as \"Agent().graph\", or \"__main__\" for a script";
-            return Err(("function", why.to_owned()));
+            return Err(Invalid::key("function", why));
         }
         self.publish_done()
     }
@@ -80,10 +77,9 @@ impl AgentSection {
     /// Makes the agent a server. A client waits for it, so a failed request is not retried unless the section sets `attempts`.
     fn add_server(&mut self, sets_attempts: bool) -> Result<(), Invalid> {
         if self.function.is_some() {
-            return Err((
+            return Err(Invalid::key(
                 "serve",
-                "`serve` is for a wasi:http component; a web app in `function` needs `route`"
-                    .to_owned(),
+                "`serve` is for a wasi:http component; a web app in `function` needs `route`",
             ));
         }
         if !sets_attempts {
@@ -98,7 +94,7 @@ impl AgentSection {
         for topic in &self.subscribe {
             let done = format!("{topic}.done");
             let grant = done.parse().map_err(|_| {
-                ("subscribe", format!("the results of `{key}` are events on TOPIC.done, which {topic} would receive too; use `*` instead of `>`"))
+                Invalid::key("subscribe", format!("the results of `{key}` are events on TOPIC.done, which {topic} would receive too; use `*` instead of `>`"))
             })?;
             // The manifest may have a grant with conditions for the topic.
             let is_granted = self
@@ -135,8 +131,8 @@ impl AgentSection {
         let Some(file) = &self.env_file else {
             return Ok(());
         };
-        let variables =
-            dotenv::granted(&folder.join(file), &self.env).map_err(|why| ("env_file", why))?;
+        let variables = dotenv::granted(&folder.join(file), &self.env)
+            .map_err(|why| Invalid::key("env_file", why))?;
         let granted = variables
             .into_iter()
             .map(|(name, value)| (format!("{VARIABLE_SETTINGS}{name}"), value));
@@ -151,7 +147,10 @@ impl AgentSection {
     ) -> Result<BTreeMap<String, String>, Invalid> {
         let is_unknown = |name: &&String| *name != DEFAULT_MODEL && !models.contains_key(*name);
         if let Some(name) = self.model_names.values().find(is_unknown) {
-            return Err(("model_names", format!("the manifest has no [model.{name}]")));
+            return Err(Invalid::key(
+                "model_names",
+                format!("the manifest has no [model.{name}]"),
+            ));
         }
         let is_granted = |name: &str| self.models.iter().any(|rule| rule.matches(name));
         let has_others = self.model_names.contains_key(OTHERS);
@@ -199,20 +198,17 @@ impl Manifest {
     }
 
     /// Adds the grants, results and settings that programs need. `text` is the manifest as it was written.
-    ///
-    /// # Errors
-    /// The place of an invalid key, and the reason.
     pub(super) fn add_programs(
         &mut self,
         written: Option<&toml::Value>,
         in_order: &DeTable<'_>,
-    ) -> Result<(), ([String; 3], String)> {
+    ) -> Result<(), Invalid> {
         let is_taken = self.has_server(own::SERVER);
         for (name, agent) in &mut self.agent {
             let key = |key: &str| written?.get("agent")?.get(name)?.get(key);
             let memory = key("limits").and_then(|limits| limits.get("memory_mib"));
             agent.memory_is_default = memory.is_none();
-            let at = |(key, why): Invalid| (["agent", name, key].map(str::to_owned), why);
+            let at = |invalid: Invalid| invalid.within("agent", name);
             if agent.serve {
                 agent.add_server(key("attempts").is_some()).map_err(at)?;
             }
@@ -225,7 +221,7 @@ impl Manifest {
                 let Some(key) = agent.key_of_program() else {
                     continue;
                 };
-                return Err(at((
+                return Err(at(Invalid::key(
                     key,
                     format!("`{key}` is for an agent with `function`"),
                 )));
@@ -248,7 +244,7 @@ impl Manifest {
             agent.read_env_file(&self.folder).map_err(at)?;
             agent
                 .add_own_tools(is_taken)
-                .map_err(|why| at(("outside", why)))?;
+                .map_err(|why| at(Invalid::key("outside", why)))?;
             agent.add_native(name).map_err(at)?;
             let table = agent.model_table(&self.model).map_err(at)?;
             let embedder = table.get(EMBEDDINGS).and_then(|name| self.model.get(name));

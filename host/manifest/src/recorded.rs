@@ -153,23 +153,7 @@ fn is_here(project: &Path, name: &str, grant: &DirectoryGrant) -> bool {
 fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
     let concurrency = body.explicit_concurrency();
     AgentSection {
-        component,
-        package: None,
-        source: None,
-        build: None,
-        function: None,
-        args: None,
-        route: None,
         serve: body.config.contains_key(SERVE_SETTING),
-        input: None,
-        store: None,
-        store_index: Vec::new(),
-        keep: Vec::new(),
-        env_file: None,
-        outside: None,
-        native: None,
-        model_names: BTreeMap::new(),
-        memory_is_default: false,
         renewed: body.renewed,
         subscribe: body.subscribe,
         publish: body.grants.publish,
@@ -188,6 +172,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         concurrency,
         attempts: body.attempts,
         hosts: body.hosts,
+        ..AgentSection::new(component)
     }
 }
 

@@ -3,7 +3,7 @@
 //! A role becomes an agent with the component `role`, which is a part of the program.
 
 use super::skills::{self, SKILLS_TOOL, skills_server};
-use super::{AgentSection, Manifest, ROLE_COMPONENT, add_result};
+use super::{AgentSection, Invalid, Manifest, ROLE_COMPONENT, add_result};
 use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
 use manes_engine::providers::names_server;
@@ -200,10 +200,7 @@ fn order_as_written(shape: &mut AnswerShape, written: &DeValue<'_>) {
 
 impl Manifest {
     /// Adds the agents of the roles. Their answers are results, unless other agents subscribe to them.
-    ///
-    /// # Errors
-    /// The name of an invalid role, the key, and the reason.
-    pub(super) fn add_roles(&mut self, written: &DeTable<'_>) -> Result<(), ([String; 3], String)> {
+    pub(super) fn add_roles(&mut self, written: &DeTable<'_>) -> Result<(), Invalid> {
         for (name, section) in &mut self.role {
             let written = written.get("role").and_then(|roles| {
                 [name.as_str(), "answer"]
@@ -215,13 +212,13 @@ impl Manifest {
             if let (Some(shape), Some(written)) = (&mut section.answer, written) {
                 order_as_written(shape, written);
             }
-            let at = || ["role", name, "prompt"].map(str::to_owned);
+            let at = |why: String| Invalid::at(&["role", name, "prompt"], why);
             if self.agent.contains_key(name) {
                 let message =
                     format!("an agent and a role are both named {name}; rename one of them");
-                return Err((at(), message));
+                return Err(at(message));
             }
-            let agent = section.agent(name).map_err(|why| (at(), why))?;
+            let agent = section.agent(name).map_err(at)?;
             for topic in &agent.subscribe {
                 add_result(&mut self.results, topic.as_str());
             }

@@ -1,6 +1,6 @@
 //! `[sign_in.NAME]`: the identity providers whose JWTs the front door accepts.
 
-use super::{Manifest, check_name};
+use super::{Invalid, Manifest, check_name};
 use manes_policy::topic::Pattern;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -102,34 +102,35 @@ impl SignInSection {
         }
     }
 
-    fn check(&self) -> Result<(), (&'static str, String)> {
+    fn check(&self) -> Result<(), Invalid> {
         for (key, is_empty) in [
             ("issuer", self.issuer.is_empty()),
             ("audience", self.audience.is_empty()),
             ("topics", self.topics.is_empty()),
         ] {
             if is_empty {
-                return Err((key, format!("`{key}` cannot be empty")));
+                return Err(Invalid::key(key, format!("`{key}` cannot be empty")));
             }
         }
         if let Some((name, _)) = self.claims.iter().find(|(_, wanted)| !is_demand(wanted)) {
-            return Err((
+            return Err(Invalid::key(
                 "claims",
                 format!("the claim `{name}` cannot demand an empty value"),
             ));
         }
         if self.rate == 0 {
-            return Err(("rate", "the rate must be at least 1".to_owned()));
+            return Err(Invalid::key("rate", "the rate must be at least 1"));
         }
         let is_plain = |c: char| c.is_ascii_graphic() && c != '*';
         if self.user_prefix.len() > 64 || !self.user_prefix.chars().all(is_plain) {
             let why = "write at most 64 characters of ASCII, without spaces and `*`";
-            return Err(("user_prefix", why.to_owned()));
+            return Err(Invalid::key("user_prefix", why));
         }
         match &self.keys_url {
-            Some(url) => Self::check_address(url).map_err(|why| ("keys_url", why.to_owned())),
-            None => Self::check_address(&self.issuer)
-                .map_err(|why| ("issuer", format!("{why}; other issuers need `keys_url`"))),
+            Some(url) => Self::check_address(url).map_err(|why| Invalid::key("keys_url", why)),
+            None => Self::check_address(&self.issuer).map_err(|why| {
+                Invalid::key("issuer", format!("{why}; other issuers need `keys_url`"))
+            }),
         }
     }
 
@@ -141,22 +142,24 @@ impl SignInSection {
 }
 
 impl Manifest {
-    pub(super) fn check_sign_in(&self) -> Result<(), (Vec<String>, String)> {
+    pub(super) fn check_sign_in(&self) -> Result<(), Invalid> {
         for (index, (name, section)) in self.sign_in.iter().enumerate() {
-            let at = |key| ["sign_in", name, key].map(str::to_owned).to_vec();
-            check_name(name).map_err(|why| (at("issuer"), why))?;
-            section.check().map_err(|(key, why)| (at(key), why))?;
+            let at = |key: &str, why: String| Invalid::at(&["sign_in", name, key], why);
+            check_name(name).map_err(|why| at("issuer", why))?;
+            section
+                .check()
+                .map_err(|invalid| invalid.within("sign_in", name))?;
             for (earlier, other) in self.sign_in.iter().take(index) {
                 if section.issuer == other.issuer && section.audience == other.audience {
                     let why = format!("[sign_in.{earlier}] has the same issuer and audience");
-                    return Err((at("audience"), why));
+                    return Err(at("audience", why));
                 }
                 if !section.has_issuer_of(other) && section.user_prefix == other.user_prefix {
                     let why = format!(
                         "the issuers of [sign_in.{earlier}] and [sign_in.{name}] could name the same user; give the new one \
                          a prefix of its own, as in user_prefix = \"partner:\""
                     );
-                    return Err((at("user_prefix"), why));
+                    return Err(at("user_prefix", why));
                 }
             }
         }

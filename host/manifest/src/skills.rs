@@ -1,6 +1,6 @@
 //! The `skills` of roles. The folders are a setting of the role's agent, so they follow its deployment.
 
-use super::{Manifest, ProgramDirectory};
+use super::{Invalid, Manifest, ProgramDirectory};
 use manes_engine::providers::names_server;
 use manes_policy::grants::{Catalog, DirectoryAccess, Grants};
 use std::path::PathBuf;
@@ -87,7 +87,7 @@ impl Manifest {
         .collect()
     }
 
-    pub(super) fn check_skills(&self) -> Result<(), ([&str; 3], String)> {
+    pub(super) fn check_skills(&self) -> Result<(), Invalid> {
         for role in self.roles_with_skills() {
             let (server, folders) = (skills_server(role), self.skills_of(role));
             let why = if folders.is_empty() || folders.contains(&self.folder) {
@@ -99,7 +99,7 @@ impl Manifest {
             } else {
                 continue;
             };
-            return Err((["role", role, "skills"], why));
+            return Err(Invalid::at(&["role", role, "skills"], why));
         }
         Ok(())
     }

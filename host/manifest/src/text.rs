@@ -1,9 +1,10 @@
 //! Writes sections of a manifest from deployment records.
 
-use super::{ATTEMPTS_RETRY, ComponentFiles, built_component};
+use super::{ComponentFiles, built_component};
 use crate::program::setting::{PROGRAM_SETTING, ProgramSetting};
 use manes_engine::content::own;
 use manes_engine::deploy::{DESCRIPTIONS_SETTING, DeploymentBody, READS_SETTING};
+use manes_format::next_step::ATTEMPTS_RETRY;
 use manes_policy::grants::{FlowRules, Grants};
 use manes_policy::toml::quoted;
 use manes_policy::topic::Pattern;
@@ -48,7 +49,7 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     text += &build.unwrap_or_default();
     let mut config = config.clone();
     config.remove(manes_engine::content::snippet::SETTING);
-    config.remove(crate::user_secrets::SETTING);
+    config.remove(crate::credentials::user_secrets::SETTING);
     for (key, setting) in [
         ("reads", READS_SETTING),
         ("descriptions", DESCRIPTIONS_SETTING),

@@ -1,46 +1,18 @@
 //! Capabilities as servers of tools. What their sections say about tools becomes settings, so that deployment records have it.
 
-use super::{CapabilitySection, Manifest, McpSection, VariableValue};
-use manes_engine::deploy::{
-    DESCRIPTIONS_SETTING, READS_SETTING, SECTION_SETTING, VARIABLE_SETTINGS,
-};
+use super::{CapabilitySection, Invalid, Manifest, McpSection, VariableValue};
+use manes_engine::deploy::{DESCRIPTIONS_SETTING, READS_SETTING, VARIABLE_SETTINGS};
 use manes_engine::sandbox::component::{Comments, read_comments};
 use manes_policy::grants::DirectoryGrant;
 use serde_json::json;
 use std::path::{Component, Path, PathBuf};
-use std::sync::Arc;
 
 /// Stands for the function of a program that is an MCP server.
 pub const MCP_FUNCTION: &str = "<mcp>";
 /// The setting with the arguments of such a server, as JSON.
 const ARGS_SETTING: &str = "manes.args";
 
-/// The invalid key, and the reason.
-type Invalid = (&'static str, String);
-
 impl CapabilitySection {
-    /// An empty capability that stands for a section of another kind.
-    pub(super) fn of_kind(kind: &str) -> Self {
-        let mut section = Self {
-            load: true,
-            ..Self::default()
-        };
-        section.set(SECTION_SETTING, kind);
-        section
-    }
-
-    /// The kind of section from which it comes.
-    #[must_use]
-    pub fn kind(&self) -> &str {
-        self.config
-            .get(SECTION_SETTING)
-            .map_or("capability", String::as_str)
-    }
-
-    fn set(&mut self, key: &str, value: &(impl ToString + ?Sized)) {
-        Arc::make_mut(&mut self.config).insert(key.to_owned(), value.to_string());
-    }
-
     /// The comments in `wit`, or else in the closest folder `wit` above the source.
     fn comments(&mut self, folder: &Path) -> Result<Comments, String> {
         if let Some(wit) = self.wit.take() {
@@ -104,7 +76,7 @@ impl McpSection {
             ),
         ];
         if let Some((key, _, advice)) = misplaced.into_iter().find(|(_, is_set, _)| *is_set) {
-            return Err((
+            return Err(Invalid::key(
                 key,
                 format!("a server with `source` has no `{key}`; {advice}"),
             ));
@@ -126,13 +98,13 @@ impl McpSection {
                 guest.to_string_lossy(),
                 folder.access,
             )
-            .map_err(|error| ("directories", error.to_string()))?;
+            .map_err(|error| Invalid::key("directories", error.to_string()))?;
             if section
                 .directories
                 .iter()
                 .any(|other| other.guest() == grant.guest())
             {
-                return Err((
+                return Err(Invalid::key(
                     "directories",
                     format!("the server would see two folders as {}", guest.display()),
                 ));
@@ -195,19 +167,19 @@ impl Manifest {
     }
 
     /// Makes a capability of each MCP server with a `source`, and settings of the keys about tools.
-    pub(super) fn add_toolboxes(&mut self) -> Result<(), ([String; 3], String)> {
+    pub(super) fn add_toolboxes(&mut self) -> Result<(), Invalid> {
         self.sandboxed_mcp = self
             .mcp
             .extract_if(.., |_, server| server.source.is_some())
             .collect();
         for (name, server) in &self.sandboxed_mcp {
-            let at = |(key, why): Invalid| (["mcp", name, key].map(str::to_owned), why);
+            let at = |invalid: Invalid| invalid.within("mcp", name);
             if self
                 .capability
                 .insert(name.clone(), server.sandboxed().map_err(at)?)
                 .is_some()
             {
-                return Err(at((
+                return Err(at(Invalid::key(
                     "source",
                     format!("another section is also named {name}; rename one of them"),
                 )));
@@ -218,7 +190,7 @@ impl Manifest {
             let mut descriptions = match section.wit.is_some() || self.names_server(name) {
                 true => section
                     .comments(&self.folder)
-                    .map_err(|why| (["capability", name, "wit"].map(str::to_owned), why))?,
+                    .map_err(|why| Invalid::at(&["capability", name, "wit"], why))?,
                 false => Comments::new(),
             };
             descriptions.append(&mut section.descriptions);

@@ -3,7 +3,7 @@
 //! A workflow becomes an agent with the component `workflow`, which is a part of the program. The agent may do what its
 //! steps name, and nothing else.
 
-use super::{AgentSection, Manifest, WORKFLOW_COMPONENT, add_result};
+use super::{AgentSection, Invalid, Manifest, WORKFLOW_COMPONENT, add_result};
 use crate::did_you_mean::suggest;
 use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
@@ -101,22 +101,19 @@ impl WorkflowSection {
 
 impl Manifest {
     /// Adds the agents that execute the workflows. Their answers are results.
-    ///
-    /// # Errors
-    /// The name of an invalid workflow, the key, and the reason.
-    pub(super) fn add_workflows(&mut self) -> Result<(), (Vec<String>, String)> {
+    pub(super) fn add_workflows(&mut self) -> Result<(), Invalid> {
         for (name, section) in &self.workflow {
             if self.agent.contains_key(name) {
                 let message = format!("another section is also named {name}; rename one of them");
-                return Err((step_path(name, None), message));
+                return Err(invalid_step(name, None, message));
             }
             section
                 .workflow()
                 .check_steps()
-                .map_err(|(step, why)| (step_path(name, step), why))?;
+                .map_err(|(step, why)| invalid_step(name, step, why))?;
             let agent = section
                 .agent(name)
-                .map_err(|why| (step_path(name, None), why))?;
+                .map_err(|why| invalid_step(name, None, why))?;
             self.agent.insert(name.clone(), agent);
             add_result(&mut self.results, name);
         }
@@ -185,32 +182,33 @@ impl Manifest {
     }
 
     /// Checks that each target of a step exists, and that each budget has an effect.
-    pub(super) fn check_workflows(&self) -> Result<(), (Vec<String>, String)> {
+    pub(super) fn check_workflows(&self) -> Result<(), Invalid> {
         for (name, section) in &self.workflow {
             if let Some(budget) = section.budget.iter().find(|one| one.is_for_models()) {
                 let why = format!(
                     "\"{budget}\" would limit nothing, because a workflow calls no model itself; move it to the \
                      top of the manifest, where it counts for all agents together, or to the section of a role"
                 );
-                return Err((["workflow", name, "budget"].map(str::to_owned).into(), why));
+                return Err(Invalid::at(&["workflow", name, "budget"], why));
             }
             for (index, step) in section.steps.iter().enumerate() {
                 let planned = step.plan.iter().flat_map(Names::iter);
                 let mut targets = step.targets.iter().chain(&step.undo).chain(planned);
                 self.check_agents(step)
                     .and_then(|()| targets.try_for_each(|target| self.check_target(name, target)))
-                    .map_err(|why| (step_path(name, Some(index)), why))?;
+                    .map_err(|why| invalid_step(name, Some(index), why))?;
             }
         }
         Ok(())
     }
 }
 
-/// The path of a step in the manifest, or of the whole list.
-fn step_path(workflow: &str, index: Option<usize>) -> Vec<String> {
-    let mut path = Vec::from(["workflow", workflow, "steps"].map(str::to_owned));
-    path.extend(index.map(|index| index.to_string()));
-    path
+/// Refuses a step, or the whole list.
+fn invalid_step(workflow: &str, index: Option<usize>, why: String) -> Invalid {
+    let index = index.map(|index| index.to_string());
+    let mut path = vec!["workflow", workflow, "steps"];
+    path.extend(index.as_deref());
+    Invalid::at(&path, why)
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! `[workspace.NAME]`: a private copy of a folder, in which agents run commands.
 
-use super::{Manifest, ProgramDirectory, check_concurrency, check_name};
+use super::{Invalid, Manifest, ProgramDirectory, check_concurrency, check_name};
 use manes_policy::grants::DirectoryAccess;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -101,8 +101,9 @@ pub fn workspace_name(name: &str) -> String {
 }
 
 impl WorkspaceSection {
-    fn check(&self) -> Result<(), (&'static str, String)> {
-        check_concurrency(Some(self.concurrency)).map_err(|why| ("concurrency", why))?;
+    fn check(&self) -> Result<(), Invalid> {
+        check_concurrency(Some(self.concurrency))
+            .map_err(|why| Invalid::key("concurrency", why))?;
         let limits = &self.limits;
         for (key, value, max) in [
             ("timeout_s", limits.timeout_s, LIMIT_MAX),
@@ -113,7 +114,10 @@ impl WorkspaceSection {
             ("recorded_mib", limits.recorded_mib, LIMIT_MAX),
         ] {
             if !(1..=max).contains(&value) {
-                return Err(("limits", format!("{key} must be from 1 to {max}")));
+                return Err(Invalid::key(
+                    "limits",
+                    format!("{key} must be from 1 to {max}"),
+                ));
             }
         }
         let is_void = |pattern: &&String| {
@@ -123,7 +127,7 @@ impl WorkspaceSection {
                 .any(|name| [".", "..", "~"].contains(&name))
         };
         if let Some(pattern) = self.skip.iter().find(is_void) {
-            return Err((
+            return Err(Invalid::key(
                 "skip",
                 format!(
                     "{pattern:?} matches nothing; write a name such as \"build\", or \"/build\" for the top of the workspace only"
@@ -132,10 +136,13 @@ impl WorkspaceSection {
         }
         for (name, value) in &self.env {
             if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {
-                return Err(("env", format!("{name:?} is no valid variable")));
+                return Err(Invalid::key(
+                    "env",
+                    format!("{name:?} is no valid variable"),
+                ));
             }
             if value.starts_with("secret:") {
-                return Err((
+                return Err(Invalid::key(
                     "env",
                     format!(
                         "{name} cannot be a secret, because a command could print it for the model and the ledger"
@@ -173,13 +180,13 @@ impl Manifest {
         )
     }
 
-    pub(super) fn check_workspaces(&self) -> Result<(), ([&str; 3], String)> {
+    pub(super) fn check_workspaces(&self) -> Result<(), Invalid> {
         for (name, section) in &self.workspace {
-            let at = |(key, message)| (["workspace", name.as_str(), key], message);
-            check_name(name).map_err(|why| at(("template", why)))?;
+            let at = |invalid: Invalid| invalid.within("workspace", name);
+            check_name(name).map_err(|why| at(Invalid::key("template", why)))?;
             section.check().map_err(at)?;
             if self.sections_named(name) > 1 || self.agent.contains_key(name) {
-                return Err(at((
+                return Err(at(Invalid::key(
                     "template",
                     format!("another section is also named {name}; rename one of them"),
                 )));

@@ -1,8 +1,7 @@
 //! Refuses state that different users share. Each partition would have its own copy, and nobody would notice that they differ.
 
-use super::{Refusal, refusal};
 use crate::program::setting::AGENT_STORE;
-use crate::{AgentSection, Manifest, McpSection, native_name, outside_name};
+use crate::{AgentSection, Invalid, Manifest, McpSection, native_name, outside_name};
 use manes_engine::content::memory_keys::is_shared;
 use manes_engine::deploy::AgentHosts;
 use manes_engine::providers::may_use_server;
@@ -11,14 +10,14 @@ use manes_policy::grants::{CapabilityGrant, DirectoryAccess, Rule};
 const INSTEAD: &str = "keep what users share in a database behind a tool";
 
 /// Refuses the item of a list at this index, if there is one.
-fn refuse_item(list: &[&str], index: Option<usize>, why: &str) -> Result<(), Refusal> {
+fn refuse_item(list: &[&str], index: Option<usize>, why: &str) -> Result<(), Invalid> {
     index.map_or(Ok(()), |index| {
         let why = format!("{why}; {INSTEAD}");
-        Err(refusal(&[list, &[&index.to_string()]].concat(), why))
+        Err(Invalid::at(&[list, &[&index.to_string()]].concat(), why))
     })
 }
 
-fn refuse_buckets(kind: &str, name: &str, grants: &[CapabilityGrant]) -> Result<(), Refusal> {
+fn refuse_buckets(kind: &str, name: &str, grants: &[CapabilityGrant]) -> Result<(), Invalid> {
     let is_store = |grant: &CapabilityGrant| grant.interface().starts_with("wasi:keyvalue/");
     refuse_item(
         &[kind, name, "capabilities"],
@@ -29,12 +28,12 @@ fn refuse_buckets(kind: &str, name: &str, grants: &[CapabilityGrant]) -> Result<
 
 /// Roles and the stores of programs use `agent/` only for events without a user, which are all on partition 0. The memory denies
 /// any other use of these grants.
-fn refuse_memory(name: &str, agent: &AgentSection) -> Result<(), Refusal> {
+fn refuse_memory(name: &str, agent: &AgentSection) -> Result<(), Invalid> {
     if agent.store.as_deref().is_some_and(is_shared) {
         let why = format!(
             "all users share this store, but each partition would have its own; remove the line to give each user a store, or {INSTEAD}"
         );
-        return Err(refusal(&["agent", name, "store"], why));
+        return Err(Invalid::at(&["agent", name, "store"], why));
     }
     let is_store = |rule: &Rule| agent.function.is_some() && rule.name().starts_with(AGENT_STORE);
     let is_refused = |rule: &Rule| is_shared(rule.name()) && !is_store(rule);
@@ -46,7 +45,7 @@ fn refuse_memory(name: &str, agent: &AgentSection) -> Result<(), Refusal> {
 }
 
 impl Manifest {
-    pub(super) fn refuse_shared_state(&self) -> Result<(), Refusal> {
+    pub(super) fn refuse_shared_state(&self) -> Result<(), Invalid> {
         for (name, agent) in &self.agent {
             if self.role.contains_key(name) {
                 continue;
@@ -62,7 +61,7 @@ impl Manifest {
             if !capability.load {
                 let why = "this capability could never be loaded, because only `manes deploy` changes a service with partitions; \
                            remove the line or the section";
-                return Err(refusal(&[kind, name, "load"], why.to_owned()));
+                return Err(Invalid::at(&[kind, name, "load"], why));
             }
             refuse_buckets(kind, name, &capability.capabilities)?;
             self.refuse_writing(&[kind, name], name)?;
@@ -74,7 +73,7 @@ impl Manifest {
         Ok(())
     }
 
-    fn refuse_writing(&self, section: &[&str], name: &str) -> Result<(), Refusal> {
+    fn refuse_writing(&self, section: &[&str], name: &str) -> Result<(), Invalid> {
         let mut folders = self.directories_of(name).into_iter();
         refuse_item(
             &[section, &["directories"]].concat(),
@@ -84,7 +83,7 @@ impl Manifest {
     }
 
     /// Such a program can write anywhere. With `hosts = "all"`, the manifest already says that any copy of it will do.
-    fn refuse_unconfined(&self, name: &str, server: &McpSection) -> Result<(), Refusal> {
+    fn refuse_unconfined(&self, name: &str, server: &McpSection) -> Result<(), Invalid> {
         if server.command.is_empty() || server.is_confined() {
             return Ok(());
         }
@@ -97,7 +96,7 @@ impl Manifest {
                  keeps no data itself, confine it with `network` or `connect`, or write hosts = \"all\" in [{}.{agent}]",
                 self.kind_of(agent)
             );
-            Err(refusal(&["mcp", name, "command"], why))
+            Err(Invalid::at(&["mcp", name, "command"], why))
         })
     }
 }

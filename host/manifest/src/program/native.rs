@@ -1,9 +1,7 @@
 //! `[agent.NAME.native]`.
 
-use super::Invalid;
 use crate::outside::MEMORY_MIB_MIN;
-use crate::services::VariableValue;
-use crate::{AgentSection, Manifest, ProgramDirectory, storable};
+use crate::{AgentSection, Invalid, Manifest, ProgramDirectory, VariableValue, storable};
 use manes_engine::content::native::{SETTING, section};
 use manes_engine::providers::may_use_server;
 use schemars::JsonSchema;
@@ -94,7 +92,7 @@ impl AgentSection {
         };
         if !self.directories.is_empty() {
             let example = r#"directories = [{ host = "data", access = "read" }]"#;
-            return Err((
+            return Err(Invalid::key(
                 "directories",
                 format!(
                     "a native program sees folders at their usual paths; name them in {}, as in {example}",
@@ -103,14 +101,14 @@ impl AgentSection {
             ));
         }
         if native.memory_mib < MEMORY_MIB_MIN {
-            return Err((
+            return Err(Invalid::key(
                 "native",
                 format!("memory_mib must be at least {MEMORY_MIB_MIN}"),
             ));
         }
         let text = toml::to_string(native).map_err(|error| error.to_string());
         text.and_then(|text| storable::storable(&text))
-            .map_err(|why| ("native", why))?;
+            .map_err(|why| Invalid::key("native", why))?;
         let setting = serde_json::json!(native).to_string();
         Arc::make_mut(&mut self.config).insert(SETTING.to_owned(), setting);
         Ok(())
@@ -128,7 +126,7 @@ impl Manifest {
     }
 
     /// Refuses approvals and the questions of MCP servers for a program that would repeat unrecorded effects after each of them.
-    pub(super) fn check_native_approvals(&self) -> Result<(), ([String; 3], String)> {
+    pub(super) fn check_native_approvals(&self) -> Result<(), Invalid> {
         let can_wait = |agent: &AgentSection| {
             let grants = self.agent_grants(agent);
             let mut asking = self.mcp.iter().filter(|(_, server)| server.may_ask());
@@ -145,7 +143,7 @@ impl Manifest {
             let why = "this agent can wait for people, and a native program then runs again from its start. It would repeat what it \
                 has done through `connect` or in a writable folder. Move that code to `outside`, whose calls are recorded, or add \
                 `repeats = true` if a repetition is harmless";
-            Err((["agent", name, "native"].map(str::to_owned), why.to_owned()))
+            Err(Invalid::at(&["agent", name, "native"], why))
         })
     }
 }

@@ -1,7 +1,6 @@
 //! What the SDK of a program needs to know about its section: how to call it, and what it may lend it.
 
-use super::Invalid;
-use crate::{AgentSection, McpSection, ModelSection};
+use crate::{AgentSection, Invalid, McpSection, ModelSection};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
@@ -96,19 +95,19 @@ impl ProgramSetting {
             && !(store.ends_with('/') && granted(store).is_some())
         {
             let why = "`store` is a granted key that ends in a slash, as in store = \"shared/shop/\" with memory = [\"shared/shop/*\"]";
-            return Err(("store", why.to_owned()));
+            return Err(Invalid::key("store", why));
         }
         let thread = granted(&format!("thread/{name}/"));
         if thread.is_none() && !agent.keep.is_empty() {
             let why = "`keep` needs the memory of the thread; add memory = [\"thread/*\"]";
-            return Err(("keep", why.to_owned()));
+            return Err(Invalid::key("keep", why));
         }
         let user_store = granted(agent.store.as_deref().unwrap_or(USER_STORE));
         let store = granted(agent.store.as_deref().unwrap_or(AGENT_STORE));
         if user_store.is_none() && store.is_none() && !agent.store_index.is_empty() {
             let why =
                 "`store_index` needs a store; add memory = [\"user/store/*\", \"agent/store/*\"]";
-            return Err(("store_index", why.to_owned()));
+            return Err(Invalid::key("store_index", why));
         }
         let is_used = |server: &str| {
             let mut rules = agent.tools.iter();
@@ -211,7 +210,7 @@ fn public_url(url: &str) -> String {
 fn check_entry(agent: &AgentSection) -> Result<(), Invalid> {
     if agent.args.is_some() && (agent.route.is_some() || agent.input.is_some()) {
         let why = "a command with `args` takes neither `route` nor `input`";
-        return Err(("args", why.to_owned()));
+        return Err(Invalid::key("args", why));
     }
     let is_request = |route: &str| {
         route.split_once(" /").is_some_and(|(method, path)| {
@@ -219,9 +218,9 @@ fn check_entry(agent: &AgentSection) -> Result<(), Invalid> {
         })
     };
     match &agent.route {
-        Some(route) if !is_request(route) => Err((
+        Some(route) if !is_request(route) => Err(Invalid::key(
             "route",
-            "`route` is a method and a path, such as \"POST /chat\"".to_owned(),
+            "`route` is a method and a path, such as \"POST /chat\"",
         )),
         _ => Ok(()),
     }

@@ -5,7 +5,7 @@ mod source;
 
 pub use server::{UserCredentials, UserValues};
 
-use crate::{Manifest, SecretReference, SecretSection, VariableValue};
+use crate::{Invalid, Manifest, SecretReference, SecretSection, VariableValue};
 use manes_engine::deploy::DeploymentBody;
 use manes_format::ids::Digest;
 use std::collections::BTreeMap;
@@ -35,31 +35,38 @@ fn references<'a>(values: impl IntoIterator<Item = &'a VariableValue>) -> Vec<&'
 }
 
 impl SecretSection {
-    /// Returns the invalid key, and the reason.
-    fn check_per_user(&self) -> Result<(), (&'static str, &'static str)> {
+    fn check_per_user(&self) -> Result<(), Invalid> {
         let has_url = self.url.is_some();
         let mut words = self.command.iter().chain(&self.url);
         if self.key.is_some() && !has_url {
-            Err(("key", "the `key` of a secret is for its `url`"))
+            Err(Invalid::key(
+                "key",
+                "the `key` of a secret is for its `url`",
+            ))
         } else if !self.per_user {
             match has_url {
-                true => Err(("url", "a secret with `url` needs per_user = true")),
+                true => Err(Invalid::key(
+                    "url",
+                    "a secret with `url` needs per_user = true",
+                )),
                 false => Ok(()),
             }
         } else if self.env.is_some() || self.file.is_some() || has_url != self.command.is_empty() {
-            Err((
+            Err(Invalid::key(
                 "per_user",
                 "a secret with `per_user` needs either `command` or `url`, and no other source",
             ))
         } else if words.any(|word| word.contains("{user}")) {
-            Err((
+            Err(Invalid::key(
                 "per_user",
                 "{user} is not replaced here; a command gets the name in the variable MANES_USER, and an address in the parameter `user`",
             ))
         } else {
-            self.url
-                .iter()
-                .try_for_each(|url| source::address(url).map(drop).map_err(|why| ("url", why)))
+            self.url.iter().try_for_each(|url| {
+                source::address(url)
+                    .map(drop)
+                    .map_err(|why| Invalid::key("url", why))
+            })
         }
     }
 }
@@ -106,15 +113,14 @@ impl Manifest {
         version(&self.secret, &deployment.grants.secrets).as_ref() == deployment.config.get(SETTING)
     }
 
-    pub(crate) fn check_user_secrets(&self) -> Result<(), (Vec<String>, String)> {
-        let at = |path: [&str; 3], why: String| (path.map(str::to_owned).to_vec(), why);
+    pub(crate) fn check_user_secrets(&self) -> Result<(), Invalid> {
         let shared = |path: [&str; 3], used: Vec<&SecretReference>| {
             let Some(SecretReference(name)) = used.into_iter().find(|used| self.is_per_user(used))
             else {
                 return Ok(());
             };
-            Err(at(
-                path,
+            Err(Invalid::at(
+                &path,
                 format!(
                     "the secret {name} is fetched for each user, but this place serves all users. Such a secret can be in `secrets`, \
                  in [openapi.NAME], and in an [mcp.NAME] with `url` or `source`"
@@ -124,7 +130,7 @@ impl Manifest {
         for (name, secret) in &self.secret {
             secret
                 .check_per_user()
-                .map_err(|(key, why)| at(["secret", name, key], why.to_owned()))?;
+                .map_err(|invalid| invalid.within("secret", name))?;
             shared(["secret", name, "key"], Vec::from_iter(&secret.key))?;
         }
         for (name, model) in &self.model {

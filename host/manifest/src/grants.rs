@@ -1,0 +1,83 @@
+//! Collects the grants of an agent or a capability from the sections of a manifest.
+
+use crate::{AgentSection, CapabilitySection, Manifest};
+use manes_policy::budget::Budgets;
+use manes_policy::grants::{Approvers, DirectoryGrant, Grants, PEOPLE};
+use std::path::Path;
+
+impl Manifest {
+    /// Returns the grants of the agent or capability `name`, with absolute directories.
+    #[must_use]
+    pub fn grants(&self, name: &str) -> Option<Grants> {
+        let capability = || {
+            self.capability
+                .get(name)
+                .map(|section| self.capability_grants(section))
+        };
+        self.agent
+            .get(name)
+            .map(|section| self.agent_grants(section))
+            .or_else(capability)
+    }
+
+    /// Returns the grants of an agent, with absolute directories.
+    #[must_use]
+    pub fn agent_grants(&self, agent: &AgentSection) -> Grants {
+        let grants = Grants {
+            publish: agent.publish.clone(),
+            http: agent.http.clone(),
+            directories: self.directories(&agent.directories),
+            env: agent.env.clone(),
+            capabilities: agent.capabilities.clone(),
+            models: agent.models.clone(),
+            tools: agent.tools.clone(),
+            restrict: agent.restrict.clone(),
+            memory: agent.memory.clone(),
+            flows: self.flow.clone(),
+            budgets: Budgets {
+                own: agent.budget.clone(),
+                shared: self.budget.clone(),
+            },
+            people: Approvers::new(),
+            secrets: agent.secrets.clone(),
+        };
+        let people = grants.approver_names().filter_map(|name| {
+            let group = self.people.get(name)?;
+            Some((name.to_owned(), group.clone()))
+        });
+        let as_tools = self.people.iter().filter(|(name, _)| {
+            let tool = format!("{PEOPLE}{name}");
+            grants.tools.iter().any(|rule| rule.matches(&tool))
+        });
+        let as_tools = as_tools.map(|(name, group)| (name.clone(), group.clone()));
+        let people = people.chain(as_tools).collect();
+        Grants { people, ..grants }
+    }
+
+    /// Returns the grants of a capability, with absolute directories.
+    #[must_use]
+    pub fn capability_grants(&self, capability: &CapabilitySection) -> Grants {
+        Grants {
+            publish: Vec::new(),
+            http: capability.http.clone(),
+            restrict: capability.restrict.clone(),
+            directories: self.directories(&capability.directories),
+            env: capability.env.clone(),
+            capabilities: capability.capabilities.clone(),
+            secrets: capability.secrets.clone(),
+            ..Grants::default()
+        }
+    }
+
+    pub(super) fn directories(&self, grants: &[DirectoryGrant]) -> Vec<DirectoryGrant> {
+        let absolute = |grant: &DirectoryGrant| {
+            let host = self
+                .resolve(Path::new(grant.host()))
+                .to_string_lossy()
+                .into_owned();
+            DirectoryGrant::new(host, grant.guest(), grant.access())
+                .unwrap_or_else(|_| grant.clone())
+        };
+        grants.iter().map(absolute).collect()
+    }
+}
