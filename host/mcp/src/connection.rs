@@ -1,17 +1,17 @@
 //! A connection to one MCP server.
 
 use crate::accepted::{AcceptedTool, ServerTools};
+use crate::address::ServerAddress;
 use crate::client::{Asked, Client};
 use crate::elicitation::NO_BACK_CHANNEL;
 use crate::http::{HttpClient, HttpError, RATE_LIMIT};
 use crate::lines::lines;
-use crate::login::Login;
 use futures_util::FutureExt as _;
 use manes_engine::provider::BoxFuture;
 use manes_engine::provider::renewable::Renewable;
 use manes_engine::scheduling::gate::Gate;
-use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, McpSection, SecretValue, UserValues};
-use manes_process::{CLOSE_TIMEOUT, Confinement, Launch, Network, Program};
+use manes_manifest::{MCP_CONCURRENCY_DEFAULT, UserValues};
+use manes_process::{CLOSE_TIMEOUT, Program};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ClientRequest, InputRequiredResult,
     PingRequest, ProtocolVersion,
@@ -23,7 +23,6 @@ use rmcp::transport::streamable_http_client::{
 };
 use rmcp::{ClientLifecycleMode, ClientServiceExt as _};
 use serde_json::Value as Json;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -72,175 +71,6 @@ fn refusal(error: ClientInitializeError) -> String {
     }
 }
 
-/// How to reach a server.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ServerAddress {
-    pub(crate) name: String,
-    pub(crate) section: McpSection,
-    /// For a server at a URL, it contains only the credentials.
-    launch: Launch,
-    key: Option<SecretValue>,
-    headers: http::HeaderMap,
-    login: Option<Login>,
-}
-
-impl ServerAddress {
-    /// Reads the credentials of a server. `home` has the logins. A program keeps the credentials with which it was started.
-    pub(crate) fn new(
-        manifest: &Manifest,
-        name: &str,
-        section: &McpSection,
-        home: Option<&Path>,
-    ) -> Result<Renewable<Self>, String> {
-        if section.url.is_none() {
-            return Self::read(manifest, name, section, home).map(Renewable::fixed);
-        }
-        let (name, section, home) = (name.to_owned(), section.clone(), home.map(Path::to_owned));
-        manifest.renewable(move |manifest| Self::read(manifest, &name, &section, home.as_deref()))
-    }
-
-    fn read(
-        manifest: &Manifest,
-        name: &str,
-        section: &McpSection,
-        home: Option<&Path>,
-    ) -> Result<Self, String> {
-        let mut secrets = Vec::new();
-        let mut variables = Vec::new();
-        for (name, value) in &section.env {
-            variables.push((name.clone(), manifest.variable(value, &mut secrets)?));
-        }
-        let key = section
-            .key
-            .as_ref()
-            .map(|key| manifest.secret(key))
-            .transpose()?;
-        secrets.extend(key.clone());
-        let folder = section.start_folder(&manifest.folder);
-        let network = match section.network {
-            Some(true) => Network::All,
-            _ => Network::Only(section.connect.clone().unwrap_or_default()),
-        };
-        let confined = || {
-            Confinement::new(
-                manifest,
-                name,
-                (&section.command, &folder),
-                &[],
-                network,
-                home,
-            )
-        };
-        Ok(Self {
-            name: name.to_owned(),
-            section: section.clone(),
-            headers: manifest.headers(&section.headers, &mut secrets)?,
-            login: home.and_then(|home| Login::of(home, name, section)),
-            launch: Launch {
-                name: name.to_owned(),
-                command: section.command.clone(),
-                confinement: section.is_confined().then(confined).transpose()?,
-                folder,
-                project: manifest.folder.clone(),
-                variables,
-                secrets,
-            },
-            key,
-        })
-    }
-
-    /// Removes all credentials from a message.
-    pub(crate) fn cleaned(&self, message: &str) -> String {
-        let tokens = self.login.as_ref().map(Login::secrets).unwrap_or_default();
-        tokens
-            .iter()
-            .fold(self.launch.cleaned(message), |text, secret| {
-                secret.removed_from(&text)
-            })
-    }
-
-    /// Connects with the newest version of the protocol that the server knows.
-    async fn connect(&self) -> Result<Connection, String> {
-        if self.section.legacy {
-            return self.connect_with(ClientLifecycleMode::Initialize).await;
-        }
-        let newest = ClientLifecycleMode::Auto {
-            preferred_versions: vec![ProtocolVersion::V_2026_07_28],
-            legacy_version: Some(ProtocolVersion::LATEST_WITH_INITIALIZE),
-        };
-        let began = Instant::now();
-        match self.connect_with(newest).await {
-            // Some older servers answer unknown requests with an empty result instead of an error.
-            Err(_) if began.elapsed() < START_TIMEOUT => {
-                self.connect_with(ClientLifecycleMode::Initialize).await
-            }
-            connected => connected,
-        }
-    }
-
-    async fn connect_with(&self, mode: ClientLifecycleMode) -> Result<Connection, String> {
-        let (client, questions) = Client::new(&self.name, self.section.may_ask());
-        let questions = Arc::new(Mutex::new(questions));
-        if let Some(url) = &self.section.url {
-            let http = manes_tls::http_client()
-                .default_headers(self.headers.clone())
-                .build()
-                .map_err(|error| error.to_string())?;
-            let config = StreamableHttpClientTransportConfig::with_uri(url.as_str());
-            let config = match &self.key {
-                Some(key) => config.auth_header(key.reveal()),
-                None => config,
-            };
-            let tokens = match &self.login {
-                Some(login) => login.resume().await.map_err(|error| error.to_string())?,
-                None => None,
-            };
-            let http = HttpClient(http);
-            let serving = match tokens {
-                Some(tokens) => client
-                    .serve_with_lifecycle(
-                        StreamableHttpClientTransport::with_client(
-                            AuthClient::new(http, tokens),
-                            config,
-                        ),
-                        mode,
-                    )
-                    .boxed(),
-                None => client
-                    .serve_with_lifecycle(
-                        StreamableHttpClientTransport::with_client(http, config),
-                        mode,
-                    )
-                    .boxed(),
-            };
-            let service = timeout(START_TIMEOUT, serving).await;
-            return Ok(Connection {
-                service: service.map_err(|_| late())?.map_err(refusal)?,
-                program: None,
-                questions,
-                is_broken: AtomicBool::default(),
-                tools: Mutex::default(),
-            });
-        }
-        let (program, output, input) = Program::start(&self.launch)?;
-        let pipes = (StreamReader::new(lines(output)), input);
-        let started = timeout(START_TIMEOUT, client.serve_with_lifecycle(pipes, mode)).await;
-        match started
-            .map_err(|_| late())
-            .and_then(|service| service.map_err(refusal))
-        {
-            Ok(service) => Ok(Connection {
-                service,
-                program: Some(program),
-                questions,
-                is_broken: AtomicBool::default(),
-                tools: Mutex::default(),
-            }),
-            Err(why) => Err(program.explain(why).await),
-        }
-    }
-}
-
 fn late() -> String {
     format!(
         "it did not start within {} seconds",
@@ -265,6 +95,87 @@ struct Connection {
 type Lease = OwnedMutexGuard<mpsc::Receiver<Asked>>;
 
 impl Connection {
+    /// Connects with the newest version of the protocol that the server knows.
+    async fn open(address: &ServerAddress) -> Result<Self, String> {
+        if address.section.legacy {
+            return Self::open_with(address, ClientLifecycleMode::Initialize).await;
+        }
+        let newest = ClientLifecycleMode::Auto {
+            preferred_versions: vec![ProtocolVersion::V_2026_07_28],
+            legacy_version: Some(ProtocolVersion::LATEST_WITH_INITIALIZE),
+        };
+        let began = Instant::now();
+        match Self::open_with(address, newest).await {
+            // Some older servers answer unknown requests with an empty result instead of an error.
+            Err(_) if began.elapsed() < START_TIMEOUT => {
+                Self::open_with(address, ClientLifecycleMode::Initialize).await
+            }
+            connected => connected,
+        }
+    }
+
+    async fn open_with(address: &ServerAddress, mode: ClientLifecycleMode) -> Result<Self, String> {
+        let (client, questions) = Client::new(&address.name, address.section.may_ask());
+        let questions = Arc::new(Mutex::new(questions));
+        if let Some(url) = &address.section.url {
+            let http = manes_tls::http_client()
+                .default_headers(address.headers.clone())
+                .build()
+                .map_err(|error| error.to_string())?;
+            let config = StreamableHttpClientTransportConfig::with_uri(url.as_str());
+            let config = match &address.key {
+                Some(key) => config.auth_header(key.reveal()),
+                None => config,
+            };
+            let tokens = match &address.login {
+                Some(login) => login.resume().await.map_err(|error| error.to_string())?,
+                None => None,
+            };
+            let http = HttpClient(http);
+            let serving = match tokens {
+                Some(tokens) => client
+                    .serve_with_lifecycle(
+                        StreamableHttpClientTransport::with_client(
+                            AuthClient::new(http, tokens),
+                            config,
+                        ),
+                        mode,
+                    )
+                    .boxed(),
+                None => client
+                    .serve_with_lifecycle(
+                        StreamableHttpClientTransport::with_client(http, config),
+                        mode,
+                    )
+                    .boxed(),
+            };
+            let service = timeout(START_TIMEOUT, serving).await;
+            return Ok(Self {
+                service: service.map_err(|_| late())?.map_err(refusal)?,
+                program: None,
+                questions,
+                is_broken: AtomicBool::default(),
+                tools: Mutex::default(),
+            });
+        }
+        let (program, output, input) = Program::start(&address.launch)?;
+        let pipes = (StreamReader::new(lines(output)), input);
+        let started = timeout(START_TIMEOUT, client.serve_with_lifecycle(pipes, mode)).await;
+        match started
+            .map_err(|_| late())
+            .and_then(|service| service.map_err(refusal))
+        {
+            Ok(service) => Ok(Self {
+                service,
+                program: Some(program),
+                questions,
+                is_broken: AtomicBool::default(),
+                tools: Mutex::default(),
+            }),
+            Err(why) => Err(program.explain(why).await),
+        }
+    }
+
     fn is_usable(&self) -> bool {
         !self.service.is_transport_closed() && !self.is_broken.load(Ordering::Relaxed)
     }
@@ -396,13 +307,7 @@ impl Connector {
 
     /// Another connector to this server, which also sends the credentials of a user.
     pub(crate) fn for_user(&self, own: &UserValues) -> Self {
-        let mut address = ServerAddress::clone(&self.current.get());
-        address.key = own.key.clone().or(address.key);
-        address.headers.extend(own.headers.clone());
-        let secrets = &mut address.launch.secrets;
-        secrets.extend_from_slice(&own.secrets);
-        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.reveal().len()));
-        let current = Renewable::fixed(address);
+        let current = Renewable::fixed(self.current.get().for_user(own));
         Self {
             address: current.get(),
             current,
@@ -438,11 +343,11 @@ impl Connector {
 
     async fn connect(&self) -> Result<Arc<Connection>, CallError> {
         let address = self.current.get();
-        let mut connected = address.connect().await;
+        let mut connected = Connection::open(&address).await;
         if connected.is_err()
             && let Some(renewed) = self.current.renew(&address).await
         {
-            connected = renewed.connect().await;
+            connected = Connection::open(&renewed).await;
         }
         let connection = connected.map_err(|why| {
             let name = &self.address.name;

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `factory` | creates a capability for each `[mcp.NAME]` of a manifest |
 //! | `capability` | answers the calls of `manes:tools/toolbox` |
-//! | `connection` | starts and confines a server, or connects to one, and ends it |
+//! | `address` | reads the credentials and the confinement of a server |
+//! | `connection` | starts a server, or connects to one, and ends it |
 //! | `client` | describes Manes to a server, and takes its requests |
 //! | `dialog` | the rounds of a call whose server asks people |
 //! | `elicitation` | the questions and answers in the form of the protocol |
@@ -18,6 +19,7 @@
 //! orders to a model, so the operator has to accept the change first.
 
 mod accepted;
+mod address;
 mod capability;
 mod client;
 mod connection;

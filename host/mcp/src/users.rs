@@ -1,7 +1,8 @@
 //! The connections to one server. If its credentials differ for each user, so do its connections.
 
 use crate::accepted::ServerTools;
-use crate::connection::{Connector, ServerAddress};
+use crate::address::ServerAddress;
+use crate::connection::Connector;
 use crate::held::HeldCalls;
 use manes_engine::provider::per_user::{ActingUser, PerUser};
 use manes_engine::provider::user_secret::NoCredential;
