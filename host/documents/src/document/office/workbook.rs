@@ -5,7 +5,7 @@ use super::part::{Part, Parts};
 use super::runs::{SIGN_FONTS, glyph};
 use super::sheet::defines;
 use super::visible::Doubts;
-use super::xml::{Edit, child, is_true, parse, value};
+use super::xml::{Edit, at, child, is_on, is_true, parse, value};
 use crate::outline::Outline;
 use crate::table::{Area, Table};
 use roxmltree::{Document, Node};
@@ -59,7 +59,7 @@ impl Style {
     fn of_font(font: Node<'_, '_>) -> Self {
         let name = value(font, "name").or(value(font, "rFont"));
         Self {
-            is_struck: is_on(font, "strike"),
+            is_struck: child(font, "strike").is_some_and(is_on),
             sign_font: SIGN_FONTS.into_iter().find(|known| Some(*known) == name),
             ..Self::default()
         }
@@ -91,10 +91,6 @@ fn number(node: Node<'_, '_>, name: &str) -> Option<usize> {
         .parse::<u32>()
         .ok()
         .map(|number| number as usize)
-}
-
-fn is_on(font: Node<'_, '_>, name: &str) -> bool {
-    child(font, name).is_some_and(|flag| !matches!(flag.attribute("val"), Some("0" | "false")))
 }
 
 /// Parses a reference such as `B7`.
@@ -138,11 +134,6 @@ fn rows<'a, 'b>(sheet: Node<'a, 'b>) -> impl Iterator<Item = (usize, Node<'a, 'b
     })
 }
 
-/// The name of the part to which `node` in the part `from` refers.
-fn target(parts: &Parts, from: &str, node: Node<'_, '_>) -> Option<String> {
-    Some(Part::new(parts, from)?.linked(node, "id")?.name.to_owned())
-}
-
 fn styles(root: Node<'_, '_>) -> Vec<Style> {
     let [fonts, fills, borders] =
         ["fonts", "fills", "borders"].map(|list| Vec::from_iter(all(root, list)));
@@ -163,7 +154,7 @@ fn styles(root: Node<'_, '_>) -> Vec<Style> {
         let fill = number(style, "fillId")
             .and_then(|id| child(child(*fills.get(id)?, "patternFill")?, "fgColor"));
         Style {
-            is_emphasized: font.is_some_and(|font| is_on(font, "b"))
+            is_emphasized: font.and_then(|font| child(font, "b")).is_some_and(is_on)
                 || fill.is_some_and(|colour| !is_white(colour)),
             has_diagonal: number(style, "borderId")
                 .and_then(|id| borders.get(id))
@@ -197,9 +188,10 @@ pub(super) fn sheets(parts: &Parts, outline: &mut Outline) -> Vec<Sheet> {
     );
     let mut doubts = Doubts::default();
     let read = |(position, entry): (usize, Node<'_, '_>)| {
-        let part = target(parts, BOOK, entry)
+        let part = Part::new(parts, BOOK)?
+            .linked(entry, "id")
             .filter(|_| matches!(entry.attribute("state"), None | Some("visible")))?;
-        let document = parse(parts.get(&part)?)?;
+        let document = part.xml()?;
         let root = document.root_element();
         let mut sheet = Sheet {
             name: entry.attribute("name")?.to_owned(),
@@ -208,9 +200,7 @@ pub(super) fn sheets(parts: &Parts, outline: &mut Outline) -> Vec<Sheet> {
         };
         sheet.read_cells(root, &styles, &strings, &mut doubts);
         for link in all(root, "tableParts") {
-            if let Some(table) =
-                target(parts, &part, link).and_then(|name| parse(parts.get(&name)?))
-            {
+            if let Some(table) = part.linked(link, "id").and_then(Part::xml) {
                 sheet.declare(table.root_element());
             }
         }
@@ -238,7 +228,7 @@ pub(super) fn sheets(parts: &Parts, outline: &mut Outline) -> Vec<Sheet> {
         let format =
             |rule| child(rule, "dxf").or_else(|| conditional.get(number(rule, "dxfId")?).copied());
         for format in rules.filter_map(format) {
-            if child(format, "font").is_some_and(|font| is_on(font, "strike")) {
+            if at(format, &["font", "strike"]).is_some_and(is_on) {
                 outline.lose("cells that a conditional format strikes through are not marked");
             }
             if child(format, "numFmt").is_some() {
