@@ -2,6 +2,7 @@
 
 use crate::address::{Credentials, SharedAddress};
 use crate::reply_subject::OWN_INBOXES;
+use crate::server::ServerError;
 use crate::settings::{self, REPLICAS, UnfitStream, stream_of};
 use async_nats::jetstream::context::{CreateStreamErrorKind, GetStreamErrorKind, PublishError};
 use async_nats::jetstream::stream::{Config, Info, Stream};
@@ -114,6 +115,10 @@ pub(crate) fn describe(error: &dyn std::error::Error) -> String {
     } else {
         text
     }
+}
+
+pub(crate) fn failed(error: impl std::error::Error) -> ServerError {
+    ServerError::new(describe(&error))
 }
 
 /// True if a message was refused because a limit for storage is used up.

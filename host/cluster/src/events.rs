@@ -9,7 +9,7 @@ mod outgoing;
 
 pub use outgoing::OutgoingEvents;
 
-use crate::connect::describe;
+use crate::connect::{describe, failed};
 use crate::nats::NatsServer;
 use crate::server::ServerError;
 use crate::settings::stream_of;
@@ -63,7 +63,7 @@ impl IncomingEvents {
         let prefix = server.subject("in.");
         let consumer = consumer_from_start(&open_queue(server, server.name()).await?).await?;
         Ok(Self {
-            messages: consumer.messages().await.map_err(|error| failed(&error))?,
+            messages: consumer.messages().await.map_err(failed)?,
             delivered: consumer.cached_info().delivered.consumer_sequence,
             prefix,
         })
@@ -77,7 +77,7 @@ impl IncomingEvents {
         let Some(message) = self.messages.next().await else {
             return Err(ServerError::new("the server has closed the connection"));
         };
-        let message = message.map_err(|error| failed(&error))?;
+        let message = message.map_err(failed)?;
         let header = |name: &str| {
             let headers = message.headers.as_ref()?;
             Some(headers.get(name)?.as_str().to_owned())
@@ -139,7 +139,7 @@ async fn consumer_from_start(stream: &Stream) -> Result<Consumer<pull::Config>, 
         ..pull::Config::default()
     };
     let consumer = stream.get_or_create_consumer(CONSUMER, config).await;
-    let consumer = consumer.map_err(|error| failed(&error))?;
+    let consumer = consumer.map_err(failed)?;
     let info = consumer.cached_info();
     // An operator may have created another kind of stream, which would repeat or lose its messages.
     let is_queue = stream.cached_info().config.retention == RetentionPolicy::WorkQueue;
@@ -156,7 +156,7 @@ async fn consumer_from_start(stream: &Stream) -> Result<Consumer<pull::Config>, 
         ))
     })?;
     let consumer = stream.create_consumer(config).await;
-    let consumer = consumer.map_err(|error| failed(&error))?;
+    let consumer = consumer.map_err(failed)?;
     match consumer.cached_info().num_ack_pending {
         0 => Ok(consumer),
         _ => Err(ServerError::new(MISSED)),
@@ -173,10 +173,6 @@ pub(crate) fn headers_of(message: &async_nats::Message) -> BTreeMap<String, Stri
         ))
     });
     headers.collect()
-}
-
-fn failed(error: &dyn std::error::Error) -> ServerError {
-    ServerError::new(describe(error))
 }
 
 /// The settings that both streams share.
@@ -200,5 +196,5 @@ async fn open_queue(server: &NatsServer, name: &str) -> Result<Stream, ServerErr
 
 async fn open(server: &NatsServer, config: Config) -> Result<Stream, ServerError> {
     let opened = server.context().get_or_create_stream(config).await;
-    opened.map_err(|error| failed(&error))
+    opened.map_err(failed)
 }

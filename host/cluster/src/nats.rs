@@ -7,7 +7,7 @@ mod erasing;
 mod watch;
 
 use crate::address::{Credentials, SharedAddress};
-use crate::connect::{self, ConnectError, NO_ANSWER, OpenedStream, describe};
+use crate::connect::{self, ConnectError, NO_ANSWER, OpenedStream, describe, failed};
 use crate::identity::Term;
 use crate::presence::Roster;
 use crate::server::{
@@ -136,10 +136,7 @@ impl NatsServer {
     pub(crate) fn log_info(&self) -> Result<Info, ServerError> {
         let stream = self.opened.stream.clone();
         self.ask_stream_leader(async move {
-            let info = stream
-                .get_info()
-                .await
-                .map_err(|error| ServerError::new(describe(&error)))?;
+            let info = stream.get_info().await.map_err(failed)?;
             if connect::is_without_leader(&info) {
                 return Err(ServerError::new(NO_ANSWER));
             }
@@ -220,7 +217,7 @@ impl NatsServer {
                         Err(error) if error.kind() == DirectGetErrorKind::NotFound => {
                             return Ok(messages);
                         }
-                        Err(error) => return Err(ServerError::new(describe(&error))),
+                        Err(error) => return Err(failed(error)),
                     }
                 }
                 from = messages.last().map_or(from, |last| last.sequence + 1);
@@ -423,7 +420,7 @@ fn raw(
         Ok(found) => Ok(Some(message(found))),
         Err(error) => match error.kind() {
             LastRawMessageErrorKind::NoMessageFound => Ok(None),
-            _ => Err(ServerError::new(describe(&error))),
+            _ => Err(failed(error)),
         },
     }
 }

@@ -1,7 +1,7 @@
 //! What the partitions of a service need from their server: connections between their leaders, and a notice that outlasts its author.
 
 use crate::address::partition_name;
-use crate::connect::describe;
+use crate::connect::failed;
 use crate::connection::RemoteListener;
 use crate::events::IncomingEvent;
 use crate::nats::NatsServer;
@@ -24,10 +24,6 @@ const NOTICE: &str = "part.notice";
 const PROBE: &str = "partition.present";
 /// A leader that is silent for this long counts as away.
 const PROBE_MAX: Duration = Duration::from_secs(5);
-
-fn failed(error: impl std::error::Error) -> ServerError {
-    ServerError::new(describe(&error))
-}
 
 impl NatsServer {
     /// The name under which the ledger's events are stored. Partition 0 adds its number, so that its stream does not look like the whole service's.

@@ -2,7 +2,7 @@
 //!
 //! Each user of the server can answer here. So the leader signs the challenge in each question.
 
-use crate::connect::describe;
+use crate::connect::failed;
 use crate::identity::{HostIdentity, LEADS, Term};
 use crate::join::SnapshotSource;
 use crate::server::{HostInfo, HostObstacles, HostStatus, LeaderState, Presence, ServerError};
@@ -51,10 +51,6 @@ struct Answer {
     status: HostStatus,
     /// The leader's signature of the challenge.
     proof: Option<String>,
-}
-
-fn failed(error: impl std::error::Error) -> ServerError {
-    ServerError::new(describe(&error))
 }
 
 impl Roster {

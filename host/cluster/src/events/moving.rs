@@ -35,7 +35,7 @@ impl NatsServer {
             Err(error) => {
                 // That partition may never have had a host.
                 open_queue(self, &name).await?;
-                Err(failed(&error))
+                Err(failed(error))
             }
         }
     }

@@ -6,7 +6,7 @@
 
 use super::{NatsServer, raw};
 use crate::address::partition_name;
-use crate::connect::describe;
+use crate::connect::failed;
 use crate::message::PART_BYTES;
 use crate::server::{ErasingServer, RECORD_HEADER, ServerError, persist};
 use crate::settings::{self, filler_subject, stream_of};
@@ -58,12 +58,8 @@ impl NatsServer {
     ) -> Result<Response<Value>, ServerError> {
         let subject = format!("STREAM.{verb}.{}", self.stream_name(stream)?);
         let (context, to, request) = (self.context().clone(), subject.clone(), request.clone());
-        let answer = self.ask_stream_leader(async move {
-            context
-                .request(to, &request)
-                .await
-                .map_err(|error| ServerError::new(describe(&error)))
-        });
+        let answer = self
+            .ask_stream_leader(async move { context.request(to, &request).await.map_err(failed) });
         answer.map_err(|error| without_permission(&error, &format!("$JS.API.{subject}")))
     }
 
@@ -165,7 +161,7 @@ impl NatsServer {
                     Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => {
                         return Ok(None);
                     }
-                    Err(error) => return Err(ServerError::new(describe(&error))),
+                    Err(error) => return Err(failed(error)),
                 };
                 match found
                     .headers
