@@ -50,8 +50,8 @@ pub use ledger::{
     KeyView, KeysView, RotateRequest, VerifyRequest,
 };
 pub use letters::{
-    AnswerView, DeadLetter, Decision, DecisionRequest, ForkRequest, InputView, MessageView,
-    PersonSignature, QuestionView, RequeueRequest, WriteView,
+    AnswerView, ChangeError, DeadLetter, Decision, DecisionRequest, ForkRequest, InputView,
+    MessageView, PersonSignature, QuestionView, RequeueRequest, WriteView,
 };
 pub use memory::{ChangeMemoryRequest, MemoryEntryView, MemoryQuery};
 pub use quality::{BehaviorView, CaseFile, ScoreRequest, ScoreView, TraitView};

@@ -12,6 +12,7 @@ use manes_cluster::SharedLedger;
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::host_providers;
 use manes_engine::sandbox::engine::WasmEngine;
+use manes_eval::HostParts;
 use manes_format::ids::LedgerId;
 use manes_ledger::keystore::Keystore;
 use manes_ledger::{
@@ -311,6 +312,15 @@ static SERVICES: OnceLock<Services> = OnceLock::new();
 /// The services of this process.
 pub(crate) fn services() -> &'static Services {
     SERVICES.get_or_init(|| Services::new(paths::home().ok().as_deref()))
+}
+
+/// What the hosts of tests and evaluations are made of.
+pub(crate) fn host_parts(wasm: &WasmEngine) -> HostParts {
+    HostParts {
+        wasm: wasm.clone(),
+        providers: providers(wasm),
+        services: services(),
+    }
 }
 
 /// Ends the programs that this process has started.

@@ -1,7 +1,7 @@
 //! Which partitions of a divided service each command covers.
 
 use crate::args::{
-    CliCommand, Global, GrantsCommand, KeyCommand, MemoryCommand, TokenCommand, TrafficArgs,
+    CliCommand, ComparisonArgs, Global, GrantsCommand, KeyCommand, MemoryCommand, TokenCommand,
     WorkspaceCommand,
 };
 use crate::exit::usage;
@@ -117,8 +117,13 @@ impl Coverage {
             C::Log(args) => args.flow.as_ref().map_or(Self::Named, flow),
             C::Tail(args) => args.log.flow.as_ref().map_or(Self::Named, flow),
             C::Test(args) => args.from.as_ref().map_or(Self::Nothing, flow),
-            C::Eval(args) if args.traffic == TrafficArgs::default() => Self::Nothing,
-            C::Eval(args) => args.traffic.flows.user.as_ref().map_or(Self::Named, home),
+            C::Eval(args) if args.comparison == ComparisonArgs::default() => Self::Nothing,
+            C::Eval(args) => args
+                .comparison
+                .flows
+                .user
+                .as_ref()
+                .map_or(Self::Named, home),
             C::Verify(args) if args.file.is_some() => Self::Nothing,
             C::Verify(args) if args.checkpoint.is_empty() && args.ledger_id.is_none() => Self::Each,
             C::Verify(_) => Self::Named,

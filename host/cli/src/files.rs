@@ -21,25 +21,3 @@ pub(crate) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     }
     std::fs::write(path, text).with_context(|| format!("failed to write {}", path.display()))
 }
-
-/// Copies a folder with its content. Follows links.
-pub(crate) fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
-    let failed = |path: &Path| format!("failed to copy {}", path.display());
-    std::fs::create_dir_all(to).with_context(|| failed(to))?;
-    for entry in std::fs::read_dir(from).with_context(|| failed(from))? {
-        let path = entry.with_context(|| failed(from))?.path();
-        let Some(name) = path.file_name() else {
-            continue;
-        };
-        let target = to.join(name);
-        if std::fs::metadata(&path)
-            .with_context(|| failed(&path))?
-            .is_dir()
-        {
-            copy(&path, &target)?;
-        } else {
-            std::fs::copy(&path, target).with_context(|| failed(&path))?;
-        }
-    }
-    Ok(())
-}

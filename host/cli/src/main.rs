@@ -122,10 +122,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Replay(args) => commands::replay::replay(global, args).await,
         CliCommand::Wit(args) => commands::wit::wit(global, args.command).await,
         CliCommand::Test(args) => commands::test::test(global, args).await,
-        CliCommand::Eval(args) if args.traffic != Default::default() => {
-            Box::pin(commands::traffic::eval(global, &args)).await
-        }
-        CliCommand::Eval(args) => commands::test::eval::eval(global, &args).await,
+        CliCommand::Eval(args) => commands::eval::eval(global, &args).await,
         CliCommand::Reference(args) => commands::reference::reference(global, &args),
         CliCommand::Schema => Ok(commands::completion::schema()),
         CliCommand::Mcp => commands::mcp::mcp(global).await,

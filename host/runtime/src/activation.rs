@@ -10,7 +10,7 @@
 mod commit;
 pub(crate) mod forked;
 pub(crate) mod memory_writer;
-pub(crate) mod once;
+pub mod once;
 pub mod open_activations;
 pub(crate) mod open_handles;
 pub(crate) mod outages;

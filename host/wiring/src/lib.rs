@@ -1,5 +1,6 @@
 //! Puts a host together from the other crates. The binary and `manes-embed` both use this, so their hosts are equal.
 
+pub mod files;
 pub mod helpers;
 pub mod paths;
 mod services;
@@ -23,7 +24,7 @@ use tokio::task::JoinSet;
 /// A mistake that the user can correct.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct Misconfigured(String);
+pub struct Misconfigured(pub String);
 
 /// An engine that keeps compiled code in the folder `home`. [Helper processes](helpers) compile its components.
 ///

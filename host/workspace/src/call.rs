@@ -79,7 +79,7 @@ impl Call {
         Ok(answer)
     }
 
-    /// The workspace of this flow, and whether the flow is a fork. Neither a fork nor a rerun changes the files of its thread.
+    /// The workspace of this flow, and whether the flow is a fork. Neither a fork nor a comparison changes the files of its thread.
     fn line(&self) -> Result<(Line, bool)> {
         let attempt = self.guest.journal.subject();
         let mut root = self.ledger.positions(&RecordQuery::Flow(attempt.flow))?;

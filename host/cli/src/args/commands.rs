@@ -223,12 +223,12 @@ pub(crate) struct EvalArgs {
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     pub(crate) timeout: u64,
     #[command(flatten)]
-    pub(crate) traffic: TrafficArgs,
+    pub(crate) comparison: ComparisonArgs,
 }
 
 #[derive(Debug, Default, PartialEq, Args)]
 #[command(next_help_heading = "Recorded turns, instead of cases")]
-pub(crate) struct TrafficArgs {
+pub(crate) struct ComparisonArgs {
     #[command(flatten)]
     pub(crate) flows: FlowsArgs,
     /// Only N of these turns, chosen by their ids, so that each run takes the same ones

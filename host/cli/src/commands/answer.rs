@@ -7,9 +7,9 @@ use crate::exit::{CommandExit, usage};
 use crate::output::print_line;
 use crate::progress::Progress;
 use crate::{context, paths, render, service};
-use anyhow::Context as _;
 use manes_api::{
-    CallView, DeadLetter, Decision, DecisionRequest, InputView, PersonSignature, QuestionView,
+    CallView, ChangeError, DeadLetter, Decision, DecisionRequest, InputView, PersonSignature,
+    QuestionView,
 };
 use manes_format::ids::{Digest, hex};
 use manes_format::keys::{self, answer_payload};
@@ -128,24 +128,13 @@ fn form_values(text: &str) -> anyhow::Result<String> {
     }
 }
 
-/// The arguments of a call with some changes.
-pub(super) fn changed(question: &QuestionView, change: &str) -> anyhow::Result<String> {
-    let invalid = || usage("--change needs a JSON object, as in '{\"amount\":900}'");
-    let change: Json = serde_json::from_str(change).map_err(|_| invalid())?;
-    let mut arguments = question.arguments.clone();
-    let fields = arguments.as_object_mut();
-    let fields = fields.context("the arguments of this call cannot be changed")?;
-    for (name, value) in change.as_object().ok_or_else(invalid)? {
-        if !fields.contains_key(name) {
-            let known: Vec<&str> = fields.keys().map(String::as_str).collect();
-            let known = known.join(", ");
-            return Err(usage(format!(
-                "the call has no argument {name:?}; its arguments are {known}"
-            )));
-        }
-        fields.insert(name.clone(), value.clone());
-    }
-    Ok(arguments.to_string())
+fn changed(question: &QuestionView, change: &str) -> anyhow::Result<String> {
+    question
+        .changed_arguments(change)
+        .map_err(|error| match error {
+            ChangeError::Unchangeable => error.into(),
+            ChangeError::NoObject | ChangeError::Unknown { .. } => usage(error.to_string()),
+        })
 }
 
 /// Signs an answer, if the person on this machine has a key.

@@ -23,7 +23,8 @@ struct FirstCall {
 }
 
 /// The flow that has used a value, if this record notes that.
-pub(crate) fn taker(record: &Entry) -> Option<FlowId> {
+#[must_use]
+pub fn taker(record: &Entry) -> Option<FlowId> {
     let body = MemoryBody::decode(record.body.as_deref()?)?;
     let value = body.value.filter(|_| body.key.starts_with(ONCE))?;
     Some(serde_json::from_str::<FirstCall>(&value).ok()?.flow)

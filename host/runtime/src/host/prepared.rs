@@ -139,7 +139,7 @@ impl ComponentSource<'_> {
 }
 
 /// Components by the names of their agents and capabilities.
-pub(crate) type NamedComponents = BTreeMap<String, Arc<CompiledComponent>>;
+pub type NamedComponents = BTreeMap<String, Arc<CompiledComponent>>;
 
 /// The compiled components that a host needs to start with a manifest.
 #[derive(Debug, Default)]
@@ -226,12 +226,15 @@ impl PreparedManifest {
     }
 
     /// Lets a short-lived host start without the cost of reading and storing its components.
-    pub(crate) fn with_components(mut self, components: NamedComponents) -> Self {
+    #[must_use]
+    pub fn with_components(mut self, components: NamedComponents) -> Self {
         self.given = components;
         self
     }
 
-    pub(crate) fn components(&self, manifest: &Manifest) -> NamedComponents {
+    /// The compiled components, for [`Self::with_components`].
+    #[must_use]
+    pub fn components(&self, manifest: &Manifest) -> NamedComponents {
         let named = |(_, name, path): (Role, &str, PathBuf)| {
             Some((
                 name.to_owned(),

@@ -1,4 +1,4 @@
-//! Makes a test case of a flow. The format of cases belongs to the command line, which hands over the function that writes it.
+//! Makes a test case of a flow. The format of cases belongs to a higher crate, so the command line hands over the function that writes it.
 
 use crate::error::RouteError;
 use crate::ids::find_flow;

@@ -47,7 +47,7 @@ pub(super) fn check(folder: &Path, written: &BTreeMap<PathBuf, String>) -> anyho
         let name = entry?.file_name();
         let (path, copy) = (folder.join(&name), scratch.path().join(&name));
         if name == "deps" {
-            files::copy(&path, &copy)?;
+            manes_wiring::files::copy(&path, &copy)?;
         } else if path.extension().is_some_and(|extension| extension == "wit") {
             std::fs::copy(&path, copy)
                 .with_context(|| format!("failed to read {}", path.display()))?;

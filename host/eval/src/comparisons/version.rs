@@ -1,9 +1,6 @@
 //! The versions of a project that can run a recorded turn: today's files, and what the ledger had deployed.
 
 use super::services::Services;
-use crate::host::{HostError, NamedComponents, PreparedManifest};
-use crate::manifest::Manifest;
-use crate::versions::{self, Versions};
 use bytes::Bytes;
 use manes_engine::deploy::{DeploymentBody, REMOVED};
 use manes_engine::sandbox::component::CompiledComponent;
@@ -12,13 +9,16 @@ use manes_format::ids::{Digest, LedgerId};
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
+use manes_runtime::host::{NamedComponents, PreparedManifest};
+use manes_runtime::manifest::Manifest;
+use manes_runtime::versions::{self, Versions};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// A manifest with its components.
 #[derive(Debug)]
-pub struct Version {
+pub(super) struct Version {
     pub(super) manifest: Arc<Manifest>,
     pub(super) components: NamedComponents,
     pub(super) services: Services,
@@ -82,8 +82,10 @@ impl Version {
         })
     }
 
-    pub(super) fn of_files(all: &Components, manifest: &Manifest) -> Result<Arc<Self>, HostError> {
-        let components = PreparedManifest::compile(&all.wasm, manifest)?.components(manifest);
+    pub(super) fn of_files(all: &Components, manifest: &Manifest) -> anyhow::Result<Arc<Self>> {
+        let components = PreparedManifest::compile(&all.wasm, manifest)
+            .map_err(|error| manes_wiring::with_manifest_line(manifest, error))?
+            .components(manifest);
         let mut known = all.known.lock();
         known.extend(
             components

@@ -1,6 +1,5 @@
 //! The memory of agents as it was at an earlier position of the ledger.
 
-use crate::activation::once;
 use manes_engine::content::event::Audience;
 use manes_engine::content::memory_keys;
 use manes_engine::recorded::bodies::MemoryBody;
@@ -9,6 +8,7 @@ use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_memory::{ONCE, SCHEDULES};
+use manes_runtime::activation::once;
 use std::collections::{BTreeMap, HashMap};
 
 /// The positions of all changes whose records still have their bodies.
@@ -30,7 +30,7 @@ pub(super) struct Moment {
 
 /// The values that runs have used for rules with `once`, by their keys. The real ledger lacks them if the rule is new.
 #[derive(Debug, Default)]
-pub struct UsedValues(pub(super) BTreeMap<String, Entry>);
+pub(super) struct UsedValues(pub(super) BTreeMap<String, Entry>);
 
 impl UsedValues {
     /// The values that a flow holds in the ledger of its run.
@@ -50,12 +50,12 @@ impl UsedValues {
     }
 
     #[must_use]
-    pub fn overlap(&self, other: &Self) -> bool {
+    pub(super) fn overlap(&self, other: &Self) -> bool {
         self.0.keys().any(|key| other.0.contains_key(key))
     }
 
     /// Moves the values of a later run to these.
-    pub fn append(&mut self, later: &mut Self) {
+    pub(super) fn append(&mut self, later: &mut Self) {
         self.0.append(&mut later.0);
     }
 }

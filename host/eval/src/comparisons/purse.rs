@@ -7,16 +7,16 @@ pub(super) const EMPTY: &str = "--budget is used up";
 
 /// Amounts are millionths of a US dollar.
 #[derive(Debug, Default)]
-pub struct Purse {
+pub(super) struct Purse {
     limit: Option<u64>,
     state: watch::Sender<Spent>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Spent {
-    pub money: u64,
+pub(super) struct Spent {
+    pub(super) money: u64,
     /// The requests that models have really got.
-    pub requests: u64,
+    pub(super) requests: u64,
     reserved: u64,
 }
 
@@ -29,7 +29,7 @@ pub(super) struct Hold<'a> {
 
 impl Purse {
     #[must_use]
-    pub fn new(limit: Option<u64>) -> Self {
+    pub(super) fn new(limit: Option<u64>) -> Self {
         Self {
             limit,
             ..Self::default()
@@ -37,7 +37,7 @@ impl Purse {
     }
 
     #[must_use]
-    pub fn spent(&self) -> Spent {
+    pub(super) fn spent(&self) -> Spent {
         *self.state.borrow()
     }
 

@@ -3,9 +3,9 @@
 
 use super::call::{Call, Kind};
 use super::recorded::{RecordedTurn, Taped};
-use crate::manifest::Manifest;
 use manes_ledger::Ledger;
 use manes_ledger::records::Records;
+use manes_runtime::manifest::Manifest;
 use manes_system::System;
 use manes_workspace::WorkspaceError;
 use manes_workspace::history::{CallId, FlowHistory, transplant};

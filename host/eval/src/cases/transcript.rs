@@ -4,14 +4,13 @@
 use super::case::{ExpectedEvent, TestCase, canonical, text};
 use super::expected::fits_pattern;
 use super::play::CaseRun;
-use crate::render::{self, Style};
 use manes_engine::content::event::Event;
 use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_runtime::attempt_record::AttemptRecord;
-use manes_runtime::query::{self, FlowRecord};
+use manes_runtime::query::FlowRecord;
 use similar::{ChangeTag, TextDiff};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The default content type.
 pub(super) const JSON: &str = "application/json";
@@ -100,56 +99,6 @@ impl CaseOutcome {
             }
         }
     }
-}
-
-/// Denied calls, each with the manifest line that would allow it.
-fn denials(flow: &FlowRecord) -> Vec<String> {
-    let id = flow
-        .events
-        .first()
-        .and_then(|event| event.envelope.flow)
-        .unwrap_or_default();
-    let activations = query::view(id, flow).activations;
-    let denials = activations.iter().flat_map(|activation| {
-        let denied = activation
-            .calls
-            .iter()
-            .filter_map(|call| call.denial.as_deref());
-        denied.map(|denial| format!("{} was denied: {}", activation.agent, render::plain(denial)))
-    });
-    denials.collect()
-}
-
-/// Denied calls, and attempts that failed because of an error in a component. Each attempt has the
-/// last lines that the component printed. Attempts that were retried are included.
-pub(super) fn component_errors(flows: &[FlowRecord]) -> String {
-    let mut out = String::new();
-    for denial in flows.iter().flat_map(denials).collect::<BTreeSet<_>>() {
-        line(&mut out, &denial);
-    }
-    for attempt in flows.iter().flat_map(|flow| &flow.attempts) {
-        let status = attempt.status().filter(|status| {
-            matches!(
-                status,
-                EndStatus::Trapped | EndStatus::Exited | EndStatus::Fault | EndStatus::OutOfFuel
-            )
-        });
-        let Some(status) = status else { continue };
-        let number = attempt.start.envelope.attempt.unwrap_or(1);
-        let message = render::plain(&attempt.message());
-        line(
-            &mut out,
-            &format!(
-                "{}, attempt {number}: {}: {message}",
-                attempt.agent(),
-                status.name()
-            ),
-        );
-        render::last_stderr_lines(&attempt.stderr())
-            .iter()
-            .for_each(|words| line(&mut out, &format!("  {words}")));
-    }
-    out
 }
 
 /// The attempts at an event, by agent.
@@ -266,27 +215,35 @@ impl CaseDiff {
         self.expected == self.actual
     }
 
-    /// The lines that differ: `-` expected, `+` actual.
-    pub(super) fn diff(&self, style: Style) -> String {
+    /// The lines that differ, with some equal lines around them.
+    pub(super) fn lines(&self) -> Vec<DiffLine> {
         let diff = TextDiff::from_lines(&self.expected, &self.actual);
-        let mut shown = String::new();
+        let mut lines = Vec::new();
         for (place, group) in diff.grouped_ops(CONTEXT_LINES).iter().enumerate() {
             if place > 0 {
-                shown.push_str("  …\n");
+                lines.push(DiffLine::Gap);
             }
             for change in group.iter().flat_map(|op| diff.iter_changes(op)) {
-                let text = render::plain(change.value().trim_end_matches('\n'));
-                let text = match change.tag() {
-                    ChangeTag::Delete => style.bad(&format!("- {text}")),
-                    ChangeTag::Insert => style.good(&format!("+ {text}")),
-                    ChangeTag::Equal => style.dim(&format!("  {text}")),
-                };
-                shown.push_str(&text);
-                shown.push('\n');
+                let text = change.value().trim_end_matches('\n').to_owned();
+                lines.push(match change.tag() {
+                    ChangeTag::Delete => DiffLine::Expected(text),
+                    ChangeTag::Insert => DiffLine::Actual(text),
+                    ChangeTag::Equal => DiffLine::Equal(text),
+                });
             }
         }
-        shown
+        lines
     }
+}
+
+/// A line of the difference between a case and its run.
+#[derive(Debug)]
+pub enum DiffLine {
+    Expected(String),
+    Actual(String),
+    Equal(String),
+    /// Equal lines are left out here.
+    Gap,
 }
 
 /// An expected event. Fields that the case leaves out are copied from the actual event.

@@ -4,12 +4,12 @@
 use super::record::{RecordedComponents, function};
 use super::transcript::{ActualEvent, ActualFailure, CaseOutcome};
 use super::write::{data, exact, texts};
-use crate::exit::usage;
+use crate::exchange::HttpExchange;
+use crate::usage;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use manes_engine::deploy::DeploymentBody;
 use manes_format::value::Value;
-use manes_runtime::exchange::HttpExchange;
 use manes_runtime::query::{self, FlowRecord};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;

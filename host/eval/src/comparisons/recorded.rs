@@ -2,10 +2,7 @@
 
 use super::call::{Call, Caller, Kind};
 use super::version::Components;
-use crate::attempt_record::AttemptRecord;
 use crate::exchange::{ExchangeTracker, HttpExchange, NotRepresentable};
-use crate::query::{self, FlowRecord};
-use crate::turns::Turn;
 use manes_api::TurnOutcome;
 use manes_engine::abort::AbortReason;
 use manes_engine::content::pictures::Picture;
@@ -24,6 +21,9 @@ use manes_ledger::records::Records;
 use manes_policy::classifier::{MODELS, REQUESTS, TOOLS};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::likeness;
+use manes_runtime::attempt_record::AttemptRecord;
+use manes_runtime::query::{self, FlowRecord};
+use manes_runtime::turns::Turn;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Range;
@@ -32,7 +32,7 @@ const ERASED: &str = "a part of its record was erased";
 
 /// A turn that can run again.
 #[derive(Debug, Default)]
-pub struct RecordedTurn {
+pub(super) struct RecordedTurn {
     /// Its records, with only the last attempt of each agent for each event. That attempt repeats what led to earlier writes.
     pub(super) flow: FlowRecord,
     /// The position and the time at which its first agent began.
@@ -187,7 +187,7 @@ impl RecordedTurn {
 
     /// What the turn has answered and cost.
     #[must_use]
-    pub fn outcome(&self) -> TurnOutcome {
+    pub(super) fn outcome(&self) -> TurnOutcome {
         let models = self
             .calls
             .iter()

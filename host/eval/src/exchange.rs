@@ -15,23 +15,23 @@ const SENDERS: [&str; 4] = [
 
 /// A request and its answer, as far as the agent read it.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
-pub struct HttpExchange<Body = String> {
-    pub method: String,
-    pub url: String,
-    pub body: Body,
-    pub status: Option<u16>,
-    pub headers: BTreeMap<String, String>,
-    pub answer: Body,
+pub(crate) struct HttpExchange<Body = String> {
+    pub(crate) method: String,
+    pub(crate) url: String,
+    pub(crate) body: Body,
+    pub(crate) status: Option<u16>,
+    pub(crate) headers: BTreeMap<String, String>,
+    pub(crate) answer: Body,
 }
 
 /// The calls cannot be written as requests and answers. For example, a request ended with an error,
 /// or its bytes are not text.
 #[derive(Debug)]
-pub struct NotRepresentable;
+pub(crate) struct NotRepresentable;
 
 /// True for calls that belong to a request or its answer.
 #[must_use]
-pub fn is_http(call: &RecordedCall) -> bool {
+pub(crate) fn is_http(call: &RecordedCall) -> bool {
     call.function.interface.starts_with("wasi:http/")
 }
 
@@ -46,7 +46,7 @@ struct OutgoingRequest {
 
 /// The requests of an attempt so far. Calls are assigned to them by the handles that they returned.
 #[derive(Debug, Default)]
-pub struct ExchangeTracker {
+pub(crate) struct ExchangeTracker {
     requests: HashMap<Origin, OutgoingRequest>,
     /// Request for each body and stream of a request.
     sent: HashMap<Origin, Origin>,
@@ -71,7 +71,7 @@ impl ExchangeTracker {
     ///
     /// # Errors
     /// The call belongs to a request that failed.
-    pub fn take(
+    pub(crate) fn take(
         &mut self,
         call: &RecordedCall,
         args: &[Value],
@@ -133,7 +133,7 @@ impl ExchangeTracker {
     ///
     /// # Errors
     /// A request got no answer, or a body is not text.
-    pub fn finish(self) -> Result<Vec<HttpExchange>, NotRepresentable> {
+    pub(crate) fn finish(self) -> Result<Vec<HttpExchange>, NotRepresentable> {
         let text = |bytes| String::from_utf8(bytes).map_err(|_| NotRepresentable);
         let exchange = |sent: HttpExchange<Vec<u8>>| {
             Ok(HttpExchange {

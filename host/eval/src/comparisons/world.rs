@@ -8,7 +8,6 @@ use super::tape::{Attempt, Tape};
 use super::tools::{Check, is_listed, set_arguments};
 use super::version::Version;
 use super::workspaces::{self, Workspaces};
-use crate::activation::unfinished;
 use manes_api::ComparedAction;
 use manes_engine::abort::AbortReason;
 use manes_engine::content::{own, tool_result};
@@ -22,6 +21,7 @@ use manes_format::value::{Handle, Origin, Value};
 use manes_ledger::Entry;
 use manes_policy::classifier::{DEFAULT_MODEL, Effect, TOOLS, effect_at_provider};
 use manes_policy::likeness::Likeness;
+use manes_runtime::activation::unfinished;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, HashMap};
@@ -32,13 +32,13 @@ use tokio::time::Instant;
 
 /// What the user has chosen for all runs.
 #[derive(Debug, Default)]
-pub struct Options {
+pub(super) struct Options {
     /// True if a read without a record is made.
-    pub reads: bool,
-    pub likeness: Likeness,
-    pub purse: Purse,
+    pub(super) reads: bool,
+    pub(super) likeness: Likeness,
+    pub(super) purse: Purse,
     /// The time limit of one run.
-    pub time_max: Duration,
+    pub(super) time_max: Duration,
 }
 
 /// The world as one turn has met it.

@@ -1,14 +1,13 @@
 //! Lets an agent choose between two answers, without telling it which one is new.
 
-use crate::commands::test::eval::check_judge;
-use crate::exit::usage;
+use super::runner::TurnRun;
+use crate::usage;
 use manes_api::{ComparedTurn, TurnOutcome};
 use manes_engine::content::event::HISTORY;
 use manes_format::ids::FlowId;
 use manes_ledger::{LedgerError, LedgerReader};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
-use manes_runtime::rerun::Rerun;
 use manes_runtime::turns::Turn;
 use serde_json::{Value as Json, json};
 
@@ -17,8 +16,10 @@ const TASK: &str =
 
 const ADVICE: &str = r#"the judge must answer "a", "b" or "equal"; a role can have answer = { why = "text", better = "text" }"#;
 
-pub(super) fn check(manifest: &Manifest, topic: &str) -> anyhow::Result<()> {
-    check_judge(manifest, topic)
+/// # Errors
+/// No agent subscribes to the topic.
+pub fn check_judge(manifest: &Manifest, topic: &str) -> anyhow::Result<()> {
+    crate::check_judge(manifest, topic)
         .map_err(|_| usage(format!("--judge: no agent subscribes to {topic}; {ADVICE}")))
 }
 
@@ -69,7 +70,7 @@ pub(super) fn question(
 }
 
 /// What the judge thinks of the new answer, and its reason. Without a verdict, the reason says why there is none.
-pub(super) fn verdict(flow: FlowId, run: Rerun) -> (Option<String>, Option<String>) {
+pub(super) fn verdict(flow: FlowId, run: TurnRun) -> (Option<String>, Option<String>) {
     let answer =
         serde_json::from_str(&run.outcome.answer).unwrap_or_else(|_| json!(run.outcome.answer));
     let choice = answer

@@ -1,21 +1,6 @@
 //! `manes test`: runs the built components in a real host, and compares the results with test
 //! cases.
 
-mod case;
-pub(crate) mod eval;
-mod expected;
-mod fit;
-mod lasting;
-mod people;
-mod play;
-mod record;
-pub(crate) mod score;
-mod secrets;
-mod stand_in;
-mod stub_network;
-mod transcript;
-mod write;
-
 use crate::args::{Global, TestArgs};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
@@ -23,20 +8,17 @@ use crate::progress::Progress;
 use crate::render::Style;
 use crate::{build, context, files, render};
 use anyhow::Context as _;
-use case::TestCase;
-use manes_api::{CaseFile, ScoreView};
-use manes_engine::sandbox::engine::WasmEngine;
+use manes_api::CaseFile;
+use manes_eval::cases::{CaseRunner, CaseStatus, CaseVerdict, DiffLine, forms};
 use manes_format::ids::FlowId;
-use manes_ledger::records::Records;
+use manes_format::record::EndStatus;
 use manes_policy::classifier::MODELS;
 use manes_runtime::host::Host;
 use manes_runtime::manifest::Manifest;
-use manes_runtime::query;
-use play::CaseRunner;
-use record::{AttemptOrder, HttpEncoding};
+use manes_runtime::query::{self, FlowRecord};
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use transcript::{CaseDiff, CaseOutcome, component_errors};
 
 /// The folder of cases beside a manifest.
 const CASES: &str = "cases";
@@ -64,11 +46,9 @@ struct CaseResult {
 pub(crate) async fn test(global: &Global, args: TestArgs) -> anyhow::Result<CommandExit> {
     let manifest = context::manifest(global)?;
     build::refresh(&manifest).await?;
-    let wasm = context::wasm()?;
     let stage = CaseRunner {
-        providers: context::providers(&wasm),
-        wasm,
         manifest,
+        parts: context::host_parts(&context::wasm()?),
     };
     let cases = match &args.from {
         Some(flow) => vec![create_case(
@@ -89,8 +69,10 @@ pub(crate) async fn test(global: &Global, args: TestArgs) -> anyhow::Result<Comm
             Style::stdout()
         };
         // An invalid case must not keep the other cases from running.
-        let verdict = run_case(&stage, &path, args.update, style)
-            .unwrap_or_else(|error| CaseResult::unplayed(&path, &error));
+        let verdict = match stage.test(&path, args.update) {
+            Ok(verdict) => CaseResult::new(&path, verdict, style),
+            Err(error) => CaseResult::unplayed(&path, &error),
+        };
         drop(progress);
         if !global.json {
             print(&verdict);
@@ -130,6 +112,24 @@ pub(crate) async fn test(global: &Global, args: TestArgs) -> anyhow::Result<Comm
 }
 
 impl CaseResult {
+    fn new(path: &Path, verdict: CaseVerdict, style: Style) -> Self {
+        let diff = verdict.diff.iter().map(|line| diff_line(line, style));
+        let lines = diff.chain(component_errors(&verdict.failed_flows));
+        Self {
+            case: path.to_owned(),
+            about: verdict.about,
+            status: match verdict.status {
+                CaseStatus::Passed => "passed",
+                CaseStatus::Failed => "failed",
+                CaseStatus::Updated => "updated",
+            },
+            events: verdict.events,
+            attempts: verdict.attempts,
+            diff: lines.map(|line| line + "\n").collect(),
+            unanswered: verdict.unanswered,
+        }
+    }
+
     fn unplayed(path: &Path, error: &anyhow::Error) -> Self {
         Self {
             case: path.to_owned(),
@@ -143,55 +143,56 @@ impl CaseResult {
     }
 }
 
-fn run_case(
-    stage: &CaseRunner,
-    path: &Path,
-    update: bool,
-    style: Style,
-) -> anyhow::Result<CaseResult> {
-    let case = TestCase::read(path)?;
-    let played = stage.play(&case)?;
-    let outcome = CaseOutcome::of(&played.flows);
-    let compared = CaseDiff::new(&case, &played, &outcome);
-    let events = outcome.events.len();
-    let attempts = played.flows.iter().map(|flow| flow.attempts.len()).sum();
-    let about = case.about.clone();
-    let unanswered = !played.unexpected.is_empty();
-    let (status, diff) = match (compared.is_equal(), update) {
-        (true, _) => ("passed", String::new()),
-        // A call without a stub has no result that could be written into the case.
-        (false, true) if !unanswered && !played.stuck => {
-            write::update(&case, &played, &outcome)?;
-            // The updated file decides whether the case passes now.
-            let again = run_case(stage, path, false, style)?;
-            let diff = format!("{}{}", compared.diff(style), again.diff);
-            (
-                if again.status == "passed" {
-                    "updated"
-                } else {
-                    again.status
-                },
-                diff,
+fn diff_line(line: &DiffLine, style: Style) -> String {
+    match line {
+        DiffLine::Expected(text) => style.bad(&format!("- {}", render::plain(text))),
+        DiffLine::Actual(text) => style.good(&format!("+ {}", render::plain(text))),
+        DiffLine::Equal(text) => style.dim(&format!("  {}", render::plain(text))),
+        DiffLine::Gap => "  …".to_owned(),
+    }
+}
+
+/// Denied calls, each with the manifest line that would allow it.
+fn denials(flow: &FlowRecord) -> Vec<String> {
+    let id = flow
+        .events
+        .first()
+        .and_then(|event| event.envelope.flow)
+        .unwrap_or_default();
+    let activations = query::view(id, flow).activations;
+    let denials = activations.iter().flat_map(|activation| {
+        let denied = activation
+            .calls
+            .iter()
+            .filter_map(|call| call.denial.as_deref());
+        denied.map(|denial| format!("{} was denied: {}", activation.agent, render::plain(denial)))
+    });
+    denials.collect()
+}
+
+/// Denied calls, and attempts that failed because of an error in a component. Each attempt has the
+/// last lines that the component printed. Attempts that were retried are included.
+fn component_errors(flows: &[FlowRecord]) -> Vec<String> {
+    let mut lines = Vec::from_iter(flows.iter().flat_map(denials).collect::<BTreeSet<_>>());
+    for attempt in flows.iter().flat_map(|flow| &flow.attempts) {
+        let status = attempt.status().filter(|status| {
+            matches!(
+                status,
+                EndStatus::Trapped | EndStatus::Exited | EndStatus::Fault | EndStatus::OutOfFuel
             )
-        }
-        (false, _) => (
-            "failed",
-            format!(
-                "{}{}",
-                compared.diff(style),
-                component_errors(&played.flows)
-            ),
-        ),
-    };
-    Ok(CaseResult {
-        case: path.to_owned(),
-        about,
-        status,
-        events,
-        attempts,
-        diff,
-        unanswered,
-    })
+        });
+        let Some(status) = status else { continue };
+        let number = attempt.start.envelope.attempt.unwrap_or(1);
+        let message = render::plain(&attempt.message());
+        lines.push(format!(
+            "{}, attempt {number}: {}: {message}",
+            attempt.agent(),
+            status.name()
+        ));
+        let stderr = render::last_stderr_lines(&attempt.stderr());
+        lines.extend(stderr.iter().map(|words| format!("  {words}")));
+    }
+    lines
 }
 
 fn print(verdict: &CaseResult) {
@@ -215,7 +216,7 @@ fn print(verdict: &CaseResult) {
 }
 
 /// The case files: the named files, the files in the named folders, or those beside the manifest.
-fn found(manifest: &Manifest, named: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
+pub(super) fn found(manifest: &Manifest, named: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     let beside = relative(manifest.folder.join(CASES));
     let named = if named.is_empty() {
         std::slice::from_ref(&beside)
@@ -277,70 +278,6 @@ pub(crate) fn lasting_case(host: &Host, flow: FlowId) -> Result<CaseFile, String
     })
 }
 
-/// The name of the file for a flow, and the forms that its case can have.
-fn forms(
-    reader: &impl Records,
-    wasm: &WasmEngine,
-    flow: FlowId,
-    is_lasting: bool,
-) -> anyhow::Result<(String, Vec<String>)> {
-    let record = query::gather(reader, flow)?;
-    if record.open {
-        return Err(usage(format!(
-            "flow {} has not ended yet; see `manes flow {}`",
-            flow.short(),
-            flow.short()
-        )));
-    }
-    let topic = record
-        .events
-        .first()
-        .and_then(|event| event.envelope.topic.clone())
-        .unwrap_or_default();
-    let mut about = format!("flow {}, as it was recorded", flow.short());
-    for ScoreView {
-        by, score, reason, ..
-    } in query::scores(&record)
-    {
-        about += &format!("; {by} scored it {score}");
-        if !reason.is_empty() {
-            about += &format!(": {reason}");
-        }
-    }
-    // The first form is the shortest, but it can lack a detail that matters. The first form that
-    // passes as a test is used. If none passes, it is the first one.
-    let ways = [
-        (HttpEncoding::Whole, AttemptOrder::AsInCase),
-        (HttpEncoding::Calls, AttemptOrder::AsInCase),
-        (HttpEncoding::Whole, AttemptOrder::AsRecorded),
-        (HttpEncoding::Calls, AttemptOrder::AsRecorded),
-    ];
-    let mut texts: Vec<String> = Vec::new();
-    let mut first_error = None;
-    for way in ways {
-        match record::from(reader, wasm, &record, &about, is_lasting, way) {
-            Ok(document) => {
-                texts.extend(
-                    document
-                        .map(|document| document.to_string())
-                        .filter(|text| !texts.contains(text)),
-                );
-            }
-            // Another form may work, because it needs less data.
-            Err(error) => first_error = first_error.or(Some(error)),
-        }
-    }
-    if texts.is_empty()
-        && let Some(error) = first_error
-    {
-        return Err(error);
-    }
-    Ok((
-        format!("{}-{}.toml", topic.replace(['/', '.'], "-"), flow.short()),
-        texts,
-    ))
-}
-
 /// Writes a recorded flow as a case.
 fn create_case(
     global: &Global,
@@ -351,7 +288,7 @@ fn create_case(
 ) -> anyhow::Result<PathBuf> {
     let reader = context::reader(global)?;
     let flow = manes_server::find_flow(&reader, id)?;
-    let (name, texts) = forms(&reader, &stage.wasm, flow, is_lasting)?;
+    let (name, texts) = forms(&reader, &stage.parts.wasm, flow, is_lasting)?;
     let path = match to {
         Some(path) => path.to_owned(),
         None => relative(stage.manifest.folder.join(CASES)).join(name),
@@ -388,5 +325,7 @@ fn create_case(
 }
 
 fn passes(stage: &CaseRunner, path: &Path) -> bool {
-    run_case(stage, path, false, Style::plain()).is_ok_and(|verdict| verdict.status == "passed")
+    stage
+        .test(path, false)
+        .is_ok_and(|verdict| verdict.status == CaseStatus::Passed)
 }

@@ -3,8 +3,6 @@
 use super::call::Call;
 use super::memory::UsedValues;
 use super::world::World;
-use crate::host::{Host, HostError, SubmissionReceipt};
-use crate::query::{self, FlowRecord};
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::script::{OUTSIDE, StubScript};
 use manes_engine::recorded::bodies::QuestionBody;
@@ -12,6 +10,8 @@ use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::LedgerId;
 use manes_format::record::{AnswerStatus, Envelope, Record, RecordKind};
 use manes_ledger::{EmbeddedLedger, Entry, Ledger};
+use manes_runtime::host::{Host, HostError, SubmissionReceipt};
+use manes_runtime::query::{self, FlowRecord};
 use manes_system::{Clock, System};
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 //! case is one TOML file.
 
 use super::people::CaseAnswer;
-use crate::exit::usage;
+use crate::usage;
 use manes_engine::content::event::{EventContent, EventData, THREAD, USER};
 use manes_format::record::EndStatus;
 use manes_policy::likeness::Likeness;
@@ -16,7 +16,7 @@ use toml::Spanned;
 /// A test case.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub(super) struct TestCase {
+pub struct TestCase {
     /// A description in one line.
     #[serde(default)]
     pub(super) about: String,
@@ -217,7 +217,7 @@ impl TestCase {
     }
 
     /// Reads a case.
-    pub(super) fn read(path: &Path) -> anyhow::Result<Self> {
+    pub fn read(path: &Path) -> anyhow::Result<Self> {
         let file = path.display();
         let text = text_file::read(path)
             .map_err(|error| usage(format!("failed to read {file}: {error}")))?;

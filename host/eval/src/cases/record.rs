@@ -5,8 +5,10 @@ use super::people;
 use super::secrets::RecordedEnvironment;
 use super::transcript::CaseOutcome;
 use super::write::{exact, put, texts};
-use crate::exit::usage;
+use crate::exchange::{ExchangeTracker, HttpExchange, NotRepresentable, is_http};
+use crate::usage;
 use anyhow::Context as _;
+use manes_api::ScoreView;
 use manes_engine::content::event::{Event, THREAD, USER};
 use manes_engine::content::turn::TURN;
 use manes_engine::deploy::DeploymentBody;
@@ -17,7 +19,7 @@ use manes_engine::recorded::bodies::CallBody;
 use manes_engine::recorded::ends::status_in;
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_engine::sandbox::engine::WasmEngine;
-use manes_format::ids::Digest;
+use manes_format::ids::{Digest, FlowId};
 use manes_format::record::{CallStatus, EndStatus};
 use manes_format::value::{Handle, Origin, Value};
 use manes_ledger::records::Records;
@@ -25,15 +27,14 @@ use manes_ledger::{Entry, LedgerError};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::host_package::HostPackage;
 use manes_runtime::attempt_record::AttemptRecord;
-use manes_runtime::exchange::{ExchangeTracker, HttpExchange, NotRepresentable, is_http};
-use manes_runtime::query::FlowRecord;
+use manes_runtime::query::{self, FlowRecord};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, value};
 
 /// How a case represents HTTP requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum HttpEncoding {
+enum HttpEncoding {
     /// As `[[http]]`.
     Whole,
     /// As single calls.
@@ -43,7 +44,7 @@ pub(super) enum HttpEncoding {
 /// The order in which attempts use their stubs. A case handles one event at a time. The recorded
 /// flow may have handled several.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum AttemptOrder {
+enum AttemptOrder {
     /// The order of a case: event by event, with retries and delayed events later.
     AsInCase,
     /// The order of the record.
@@ -59,8 +60,75 @@ impl AttemptOrder {
     }
 }
 
+/// The name of the file for a flow, and the forms that its case can have.
+///
+/// # Errors
+/// The flow has not ended, or its records cannot be written as a case.
+pub fn forms(
+    reader: &impl Records,
+    wasm: &WasmEngine,
+    flow: FlowId,
+    is_lasting: bool,
+) -> anyhow::Result<(String, Vec<String>)> {
+    let record = query::gather(reader, flow)?;
+    if record.open {
+        return Err(usage(format!(
+            "flow {} has not ended yet; see `manes flow {}`",
+            flow.short(),
+            flow.short()
+        )));
+    }
+    let topic = record
+        .events
+        .first()
+        .and_then(|event| event.envelope.topic.clone())
+        .unwrap_or_default();
+    let mut about = format!("flow {}, as it was recorded", flow.short());
+    for ScoreView {
+        by, score, reason, ..
+    } in query::scores(&record)
+    {
+        about += &format!("; {by} scored it {score}");
+        if !reason.is_empty() {
+            about += &format!(": {reason}");
+        }
+    }
+    // The first form is the shortest, but it can lack a detail that matters. The first form that
+    // passes as a test is used. If none passes, it is the first one.
+    let ways = [
+        (HttpEncoding::Whole, AttemptOrder::AsInCase),
+        (HttpEncoding::Calls, AttemptOrder::AsInCase),
+        (HttpEncoding::Whole, AttemptOrder::AsRecorded),
+        (HttpEncoding::Calls, AttemptOrder::AsRecorded),
+    ];
+    let mut texts: Vec<String> = Vec::new();
+    let mut first_error = None;
+    for way in ways {
+        match from(reader, wasm, &record, &about, is_lasting, way) {
+            Ok(document) => {
+                texts.extend(
+                    document
+                        .map(|document| document.to_string())
+                        .filter(|text| !texts.contains(text)),
+                );
+            }
+            // Another form may work, because it needs less data.
+            Err(error) => first_error = first_error.or(Some(error)),
+        }
+    }
+    if texts.is_empty()
+        && let Some(error) = first_error
+    {
+        return Err(error);
+    }
+    Ok((
+        format!("{}-{}.toml", topic.replace(['/', '.'], "-"), flow.short()),
+        texts,
+    ))
+}
+
 /// Writes a recorded flow as a case. Returns `None` if its requests do not have the requested form.
-pub(super) fn from(
+fn from(
     reader: &impl Records,
     wasm: &WasmEngine,
     flow: &FlowRecord,

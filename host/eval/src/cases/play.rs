@@ -6,18 +6,15 @@ use super::fit::{Fit, Rewording};
 use super::people::People;
 use super::stand_in::StandIn;
 use super::stub_network::StubNetwork;
-use crate::exit::usage;
-use crate::{context, files};
+use crate::{HostParts, usage};
 use anyhow::Context as _;
 use manes_engine::content::memory_keys;
 use manes_engine::content::own;
 use manes_engine::content::snippet;
 use manes_engine::content::turn;
 use manes_engine::interface::InterfaceFunction;
-use manes_engine::provider::HostProviders;
 use manes_engine::providers::script::OUTSIDE;
 use manes_engine::providers::script::{Stub, StubAnswer, StubScript, is_ambient, text};
-use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::FlowId;
 use manes_format::value::Value;
 use manes_ledger::{EmbeddedLedger, Ledger};
@@ -27,6 +24,7 @@ use manes_runtime::host::{Host, PreparedManifest, Submission, SubmissionReceipt}
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query::{self, FlowRecord};
 use manes_system::{SeededEntropy, StillClock, System};
+use manes_wiring::{files, with_manifest_line};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -38,10 +36,9 @@ use tempfile::TempDir;
 const TIME_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 
 /// The parts that all cases share.
-pub(super) struct CaseRunner {
-    pub(super) manifest: Manifest,
-    pub(super) wasm: WasmEngine,
-    pub(super) providers: Arc<HostProviders>,
+pub struct CaseRunner {
+    pub manifest: Manifest,
+    pub parts: HostParts,
 }
 
 /// A host in which the stubs of a case answer.
@@ -210,8 +207,8 @@ impl CaseRunner {
                 .values_mut()
                 .for_each(|folder| folder.model = None);
         }
-        let prepared = PreparedManifest::compile(&self.wasm, &manifest)
-            .map_err(|error| context::with_manifest_line(&manifest, error))?;
+        let prepared = PreparedManifest::compile(&self.parts.wasm, &manifest)
+            .map_err(|error| with_manifest_line(&manifest, error))?;
         // The answers of a script are the same in each run.
         let scripted = manifest
             .model
@@ -264,20 +261,20 @@ impl CaseRunner {
             ));
         }
         let mut prepared = prepared
-            .with_native(context::services().documents.clone())
+            .with_native(self.parts.services.documents.clone())
             .with_native(Arc::new(manes_skills::SkillsFactory));
         if reads_are_real || has_scripts {
-            prepared = prepared.with_native(context::services().models.clone());
+            prepared = prepared.with_native(self.parts.services.models.clone());
         }
         if reads_are_real {
             script = script.with_real_reads();
             prepared = prepared
                 .with_embedders(Arc::new(manes_llm::EmbedderFactory))
-                .with_native(context::services().mcp.clone())
-                .with_native(context::services().apis.clone());
+                .with_native(self.parts.services.mcp.clone())
+                .with_native(self.parts.services.apis.clone());
         }
         let script = Arc::new(script);
-        let mut providers = self.providers.clone();
+        let mut providers = self.parts.providers.clone();
         if let Some(network) = evaluated.filter(|_| has_stand_in(case)) {
             Arc::make_mut(&mut providers).past = Some(Arc::new(StandIn {
                 script: script.clone(),
@@ -293,7 +290,7 @@ impl CaseRunner {
         let ledger: Arc<dyn Ledger> = Arc::new(EmbeddedLedger::in_memory(system.clone())?);
         let host = Host::start_prepared(
             ledger,
-            self.wasm.clone(),
+            self.parts.wasm.clone(),
             system,
             manifest.clone(),
             prepared
@@ -301,7 +298,7 @@ impl CaseRunner {
                 .with_script(script.clone()),
         )
         .await;
-        let host = host.map_err(|error| context::with_manifest_line(&manifest, error))?;
+        let host = host.map_err(|error| with_manifest_line(&manifest, error))?;
         for (key, value) in &case.memory {
             let full = memory_keys::of_audience(key, case.user.as_deref(), case.thread.as_deref())
                 .transpose();

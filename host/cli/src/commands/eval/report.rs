@@ -1,15 +1,15 @@
 //! Sums up a comparison: actions first, then answers, denials, cost and time.
 
-use crate::commands::test::score::Comparison;
 use crate::exit::CommandExit;
 use crate::output::print_line;
 use crate::render::{self, Style};
 use manes_api::{
     ActionChange, ComparedAction, ComparedTurn, ComparisonView, TurnOutcome, TurnVerdict,
 };
+use manes_eval::SignTest;
+use manes_eval::comparisons::Findings;
 use manes_format::ids::FlowId;
 use manes_policy::budget::dollars;
-use manes_runtime::rerun::UsedValues;
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,15 +18,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const LINES_MAX: usize = 10;
 /// The most flows that a line names.
 const EXAMPLES_MAX: usize = 3;
-
-pub(super) struct Tried {
-    pub(super) turn: ComparedTurn,
-    /// False if its record allows no new run.
-    pub(super) has_run: bool,
-    /// Why the old version did not reach its end.
-    pub(super) again_stopped: Option<String>,
-    pub(super) used: UsedValues,
-}
 
 #[derive(Debug, Default, Serialize)]
 struct Counts {
@@ -41,7 +32,7 @@ pub(super) struct Report {
     #[serde(flatten)]
     counts: Counts,
     again: Option<Counts>,
-    judge: Option<Comparison>,
+    judge: Option<SignTest>,
     /// The requests that models have really got.
     pub(super) requests: u64,
 
@@ -87,18 +78,15 @@ impl Counts {
 }
 
 impl Report {
-    pub(super) fn new(
-        mut view: ComparisonView,
-        tried: impl Iterator<Item = Tried>,
-
-        requests: u64,
-    ) -> Self {
-        let (mut unusable, mut again_stopped) = (0, BTreeMap::new());
-        for tried in tried {
-            unusable += usize::from(!tried.has_run);
-            again_stopped.extend(tried.again_stopped.map(|why| (tried.turn.flow, why)));
-            view.turns.push(tried.turn);
-        }
+    pub(super) fn new(id: String, time: String, about: String, findings: Findings) -> Self {
+        let view = ComparisonView {
+            id,
+            time,
+            about,
+            spent: findings.spent,
+            untried: findings.untried.into_iter().collect(),
+            turns: findings.turns,
+        };
         let judged = view.turns.iter().filter_map(|turn| turn.judged.as_deref());
         let scores: Vec<_> = judged
             .map(|judged| (f64::from(judged == "worse"), f64::from(judged == "better")))
@@ -106,11 +94,11 @@ impl Report {
         Self {
             counts: Counts::of(view.turns.iter().map(|turn| turn.verdict)).unwrap_or_default(),
             again: Counts::of(view.turns.iter().filter_map(|turn| turn.again)),
-            judge: (!scores.is_empty()).then(|| Comparison::new(&scores)),
-            requests,
+            judge: (!scores.is_empty()).then(|| SignTest::new(&scores)),
+            requests: findings.requests,
             view,
-            unusable,
-            again_stopped,
+            unusable: findings.unusable,
+            again_stopped: findings.again_stopped,
         }
     }
 

@@ -1,61 +1,32 @@
-//! Runs recorded turns again under another version of the project, without touching the world.
-//!
-//! A replay demands the recorded calls in their order, and a fork goes live after them. A rerun lies between the two. It uses the host
-//! of a test case, with the real router and call path, and the recorded calls take the place of the stubs.
-//!
-//! | module | job |
-//! |---|---|
-//! | `recorded`, `memory`, `version` | read a turn, the memory of its moment, and the project that runs it |
-//! | `call`, `tape` | describe calls, and pair new ones with recorded ones |
-//! | `tools` | compare today's tools with those of the turn |
-//! | `world`, `purse`, `races` | answer each call from the record, make it within the budget, or stop the run |
-//! | `workspaces` | run new commands on the files of their moment |
-//! | `scratch`, `services` | the host of one run |
+//! Runs one recorded turn under one version of the project.
 
-mod call;
-mod memory;
-mod purse;
-mod races;
-mod recorded;
-mod scratch;
-mod services;
-mod tape;
-mod tools;
-mod version;
-mod workspaces;
-mod world;
-
-pub use memory::UsedValues;
-pub use purse::{Purse, Spent};
-pub use recorded::RecordedTurn;
-pub use services::Services;
-pub use version::Version;
-pub use world::Options;
-
-use crate::activation::once;
-use crate::host::HostError;
-use crate::manifest::Manifest;
-use crate::query::FlowRecord;
-use crate::turns::Turn;
+use super::memory::{MemoryHistory, UsedValues};
+use super::recorded::{self, RecordedTurn};
+use super::scratch::{self, Scratch};
+use super::services::Services;
+use super::version::{Components, Version};
+use super::world::{Options, World};
+use super::{races, workspaces};
 use manes_api::{ActionChange, ComparedAction, TurnOutcome, TurnVerdict};
 use manes_engine::content::event::{Event, EventContent};
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::{Digest, EventKey};
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery};
+use manes_runtime::activation::once;
+use manes_runtime::host::HostError;
+use manes_runtime::manifest::Manifest;
+use manes_runtime::query::FlowRecord;
+use manes_runtime::turns::Turn;
 use manes_system::System;
-use memory::MemoryHistory;
 use parking_lot::Mutex;
-use scratch::Scratch;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tokio::sync::SetOnce;
-use version::Components;
-use world::World;
 
 /// Runs the turns of one ledger.
 #[derive(Debug)]
-pub struct Rerunner<'a, R> {
+pub(super) struct TurnRunner<'a, R> {
     records: &'a R,
     components: Components,
     options: Arc<Options>,
@@ -67,19 +38,19 @@ pub struct Rerunner<'a, R> {
 
 /// The result of one run.
 #[derive(Debug)]
-pub struct Rerun {
-    pub outcome: TurnOutcome,
-    pub actions: Vec<ComparedAction>,
+pub(super) struct TurnRun {
+    pub(super) outcome: TurnOutcome,
+    pub(super) actions: Vec<ComparedAction>,
     /// Why it did not reach its end.
-    pub stopped: Option<String>,
+    pub(super) stopped: Option<String>,
     /// True if the record has answered calls although a web API, an MCP server or a folder of documents has changed.
-    pub has_other_servers: bool,
-    pub used: UsedValues,
+    pub(super) has_other_servers: bool,
+    pub(super) used: UsedValues,
 }
 
-impl Rerun {
+impl TurnRun {
     #[must_use]
-    pub fn verdict(&self, before: &TurnOutcome) -> TurnVerdict {
+    pub(super) fn verdict(&self, before: &TurnOutcome) -> TurnVerdict {
         let after = &self.outcome;
         if self
             .actions
@@ -98,10 +69,10 @@ impl Rerun {
     }
 }
 
-impl<'a, R: Records> Rerunner<'a, R> {
+impl<'a, R: Records> TurnRunner<'a, R> {
     /// # Errors
     /// The ledger cannot be read.
-    pub fn new(
+    pub(super) fn new(
         records: &'a R,
         wasm: WasmEngine,
         services: Services,
@@ -128,7 +99,7 @@ impl<'a, R: Records> Rerunner<'a, R> {
 
     /// # Errors
     /// A component of the manifest cannot be used.
-    pub fn version(&self, manifest: &Manifest) -> Result<Arc<Version>, HostError> {
+    pub(super) fn version(&self, manifest: &Manifest) -> anyhow::Result<Arc<Version>> {
         Version::of_files(&self.components, manifest)
     }
 
@@ -144,7 +115,7 @@ impl<'a, R: Records> Rerunner<'a, R> {
     ///
     /// # Errors
     /// The ledger or this machine lacks a part of it.
-    pub fn version_of(
+    pub(super) fn version_of(
         &self,
         turn: &RecordedTurn,
         files: &Manifest,
@@ -159,7 +130,7 @@ impl<'a, R: Records> Rerunner<'a, R> {
     ///
     /// # Errors
     /// The ledger cannot be read.
-    pub fn untried(
+    pub(super) fn untried(
         &self,
         version: &Version,
         turns: impl Iterator<Item = u64>,
@@ -176,7 +147,7 @@ impl<'a, R: Records> Rerunner<'a, R> {
 
     /// # Errors
     /// The reason why the flow cannot run again.
-    pub fn turn(&self, flow: FlowRecord) -> Result<Arc<RecordedTurn>, String> {
+    pub(super) fn turn(&self, flow: FlowRecord) -> Result<Arc<RecordedTurn>, String> {
         let delay = |event: &Entry| {
             event
                 .envelope
@@ -198,12 +169,12 @@ impl<'a, R: Records> Rerunner<'a, R> {
     ///
     /// # Errors
     /// No host can start with this version.
-    pub async fn run(
+    pub(super) async fn run(
         &self,
         version: &Arc<Version>,
         turn: &Arc<RecordedTurn>,
         earlier: &UsedValues,
-    ) -> Result<Rerun, HostError> {
+    ) -> Result<TurnRun, HostError> {
         let root = turn.flow.events.first().ok_or(HostError::Stopped)?;
         let moment = self.memory.before(
             turn.began.0,
@@ -261,7 +232,7 @@ impl<'a, R: Records> Rerunner<'a, R> {
         let mut outcome = recorded::outcome(flow, model_ms);
         outcome.error.take_if(|_| stopped.is_some());
         let has_other_servers = world.state().has_other_servers;
-        Ok(Rerun {
+        Ok(TurnRun {
             used,
             has_other_servers,
             outcome,
@@ -274,12 +245,12 @@ impl<'a, R: Records> Rerunner<'a, R> {
     ///
     /// # Errors
     /// No host can start with this version.
-    pub async fn ask(
+    pub(super) async fn ask(
         &self,
         version: &Arc<Version>,
         topic: &str,
         json: String,
-    ) -> Result<Rerun, HostError> {
+    ) -> Result<TurnRun, HostError> {
         let (key, time_ns) = (
             EventKey(Digest::of(json.as_bytes()).0),
             System::real().clock.now_ns(),

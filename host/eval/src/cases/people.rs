@@ -3,7 +3,6 @@
 use super::case::{self, TestCase};
 use super::secrets::RecordedEnvironment;
 use super::write::exact;
-use crate::commands::answer::changed;
 use manes_api::{DeadLetter, QuestionView};
 use manes_engine::call_path::change_arguments;
 use manes_engine::interface::InterfaceFunction;
@@ -121,7 +120,7 @@ impl CaseAnswer {
             arguments: self
                 .change
                 .as_ref()
-                .map(|change| changed(question, &case::text(change)))
+                .map(|change| question.changed_arguments(&case::text(change)))
                 .transpose()?,
             reason: self.reason.clone(),
             signature: None,

@@ -1,8 +1,8 @@
 //! Lets the many hosts of one version share its models and servers.
 
-use crate::host::PreparedManifest;
-use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
 use manes_engine::provider::{BoxFuture, HostProviders, ProviderFactory};
+use manes_runtime::host::PreparedManifest;
+use manes_runtime::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::OnceCell;
@@ -11,10 +11,10 @@ type Created = Result<Vec<Arc<dyn ProviderFactory>>, String>;
 
 /// What the binary adds to each host.
 #[derive(Debug)]
-pub struct Services {
-    pub providers: Arc<HostProviders>,
-    pub native: Vec<Arc<dyn NativeCapabilities>>,
-    pub embedders: Arc<dyn EmbeddingModels>,
+pub(super) struct Services {
+    pub(super) providers: Arc<HostProviders>,
+    pub(super) native: Vec<Arc<dyn NativeCapabilities>>,
+    pub(super) embedders: Arc<dyn EmbeddingModels>,
 }
 
 impl Services {
