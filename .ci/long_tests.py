@@ -26,19 +26,19 @@ GROUPS = {
     "conversations": ("test(/^(conversations|front_door)::/)", "host/(server|llm)/|tests/(front-ends|.*/front_door)/"),
     "programs": (
         "test(/^(programs|own|upgrade|tools)::/)",
-        "sdk-guest/(python|js|providers)|host/(build|own|process|connect)/|tests/(golden|.*/(own|upgrade|tools))/",
+        "sdk-guest/(python|js|providers)|host/(build|eval|own|process|connect)/|tests/(golden|.*/(own|upgrade|tools))/",
     ),
     "native": ("test(/^native::/)", "sdk-guest/js/|host/(native|process)/|guests/agents/driver/"),
     "cli": (
         "test(/^(cli|docs)::/)",
-        "host/(cli|manifest|build|wiring)/|docs/(tutorial|components|capabilities)|tests/.*/docs/",
+        "host/(cli|eval|manifest|build|wiring)/|docs/(tutorial|components|capabilities)|tests/.*/docs/",
     ),
     "csv": ("test(/^csv::/)", "guests/|sdk-guest/rust/|examples/csv"),
     "bad_week": ("test(/^bad_week::/)", "host/(runtime|llm|native)/|tests/week/"),
     "go": ("test(/^languages::projects::(sdk_)?go$/)", f"{BUILD}|sdk-guest/go/"),
     "c": ("test(/^languages::projects::(sdk_)?(c|cpp|zig)$/)", f"{BUILD}|sdk-guest/(c|cpp|zig)/"),
     "languages": ("test(/^languages::/)", f"{BUILD}|sdk-guest/|tests/languages/|examples/hot-load/"),
-    "other": ("all()", "host/(engine|runtime)/|tests/.*/(call_path|capabilities)/"),
+    "other": ("all()", "host/(engine|eval|runtime)/|tests/.*/(call_path|capabilities)/"),
 }
 # These parts of tests/frameworks stand for the others when common code changes.
 FRAMEWORKS = {

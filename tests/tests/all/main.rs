@@ -11,6 +11,7 @@ mod bad_week;
 mod call_path;
 mod capabilities;
 mod cli;
+mod comparisons;
 #[path = "../../../host/ledger/src/conformance.rs"]
 mod conformance;
 mod conversations;
@@ -51,7 +52,6 @@ mod skills;
 mod tasks;
 mod telemetry;
 mod tools;
-mod traffic;
 mod upgrade;
 mod users;
 mod verifiers;
