@@ -8,6 +8,7 @@ import argparse
 import asyncio
 import base64
 import json
+import signal
 import time
 from contextlib import suppress
 from datetime import datetime
@@ -106,7 +107,12 @@ async def measure(options: argparse.Namespace, users: int) -> None:
         client = Client(*await asyncio.open_connection(LOOPBACK, cluster.servers[0].port))
         await client.wait_for("in", consumer_count=1)
         settings = (await client.wait_for("out"))["config"]
+        if options.batches:
+            settings["metadata"] = {"manes": "2"}
         await client.ask("UPDATE", "out", **settings | {"max_msg_size": 1})
+        await host.stop(signal.SIGTERM)
+        host.start()
+        await host.ready()
 
         began, worked = time.monotonic(), host.processor_seconds()
         event = {"specversion": "1.0", "source": "/bench", "type": "note", "partitionkey": "t", "data": "x" * 200}
@@ -127,6 +133,8 @@ async def measure(options: argparse.Namespace, users: int) -> None:
     print(f"| messages a second that NATS stores without Manes | {plain:,.0f} | |")
     for direction, rate in rates.items():
         target = f"at least {TARGET:,}{'' if rate >= TARGET else ': **missed**'}"
+        if direction == "out" and not options.batches:
+            target = "one in each round trip"
         print(f"| events a second on `{direction}`, threads: {users:,} | {rate:,.0f} | {target} |", flush=True)
     print(f"| the host's processor time for an event in both directions | {each_ms:.2f} ms | |", flush=True)
 
@@ -136,6 +144,7 @@ def main() -> None:
     parser.add_argument("manes", type=Path, help="the program to measure")
     parser.add_argument("--servers", type=int, choices=[1, 3], default=1, help="number of NATS servers")
     parser.add_argument("--events", type=int, default=10_000, help="number of events")
+    parser.add_argument("--batches", action="store_true", help="turn batches on for `out`")
     options = parser.parse_args()
     if options.events < 2:
         parser.error("a rate needs at least two events")

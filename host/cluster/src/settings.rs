@@ -13,7 +13,7 @@ pub(crate) const REPLICAS: usize = 3;
 /// The metadata of a stream on which no host or program of version 0.4.0 depends.
 const MODERN: (&str, &str) = ("manes", "2");
 
-pub(crate) fn modern() -> HashMap<String, String> {
+fn modern() -> HashMap<String, String> {
     HashMap::from([(MODERN.0.to_owned(), MODERN.1.to_owned())])
 }
 

@@ -1,12 +1,12 @@
-//! Publishes the events of the ledger in batches, without gaps and in the order of their records.
+//! Publishes the events of the ledger without gaps and in the order of their records.
 //!
-//! Each message names the sequence number that it must follow. If one is lost or refused, the server refuses the rest of its batch.
+//! An operator can turn batches on. Each message then names the sequence number that it must follow. If one is lost or refused, the server refuses the rest of its batch.
 //! So the last message of the stream always tells where to continue. Erasing relies on this order too.
 
 use super::{HEADERS_BYTES, failed, open, settings};
 use crate::nats::NatsServer;
 use crate::server::{RECORD_HEADER, ServerError};
-use crate::settings::{is_modern, modern};
+use crate::settings::is_modern;
 use async_nats::jetstream::context::{PublishAckFuture, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::{
@@ -36,7 +36,7 @@ pub struct OutgoingEvents {
     /// True if the server has stored the last message. Otherwise a batch has only one, because `last` may be out of date, and because
     /// plain subscribers also get the messages that the stream refuses.
     is_in_step: bool,
-    /// False for an older stream, whose readers may pass all headers on to a stream that would obey them.
+    /// False unless an operator has marked the stream, because its readers may pass all headers on to a stream that would obey them.
     may_batch: bool,
 }
 
@@ -55,7 +55,6 @@ impl OutgoingEvents {
             discard: DiscardPolicy::Old,
             max_bytes: PUBLISHED_BYTES_MAX,
             republish: republish.clone(),
-            metadata: modern(),
             ..settings(&server, &name, "out")
         };
         let stream = open(&server, config).await?;
@@ -125,8 +124,7 @@ impl OutgoingEvents {
         }
         let subject = format!("{}{topic}", self.prefix);
         let sent = self.server.context().send_publish(subject, message).await;
-        self.batch
-            .push((record, sent.map_err(|error| failed(&error))?));
+        self.batch.push((record, sent.map_err(failed)?));
         Ok(())
     }
 
@@ -150,7 +148,7 @@ impl OutgoingEvents {
                     if error.kind() == PublishErrorKind::WrongLastSequence {
                         self.report_displaced(record, batch).await;
                     }
-                    return Err(failed(&error));
+                    return Err(failed(error));
                 }
             }
         }
@@ -200,7 +198,7 @@ async fn first_unpublished(stream: &Stream, prefix: &str) -> Result<u64, ServerE
                 }
             }
             Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => {}
-            Err(error) => return Err(failed(&error)),
+            Err(error) => return Err(failed(error)),
         }
         if sequence <= stream.cached_info().state.first_sequence.max(1) {
             return Ok(0);

@@ -18,7 +18,19 @@ struct Exchange {
 }
 
 impl Exchange {
+    /// Starts a host that publishes in batches.
     fn start(server: &NatsServer, ledger: String, settings: &str) -> (Self, Up) {
+        let (mut exchange, up) = Self::without_batches(server, ledger, settings);
+        let mut stream = exchange.stream("_out")["config"].take();
+        stream["metadata"] = json!({ "manes": "2" });
+        let updated = exchange.api("STREAM.UPDATE.MANES_orders_out", &stream);
+        assert_eq!(updated["error"], Value::Null);
+        up.terminate();
+        let up = exchange.up();
+        (exchange, up)
+    }
+
+    fn without_batches(server: &NatsServer, ledger: String, settings: &str) -> (Self, Up) {
         let mut exchange = Self {
             desk: Desk::new(&format!("cloudevents = [\"a.>\"]\n{}", manifest(settings))),
             ledger,
@@ -142,7 +154,8 @@ fn killed_hosts_keep_the_order_on_three_of_the_oldest_servers() {
 fn no_message_overtakes_those_that_a_former_leader_still_receives() {
     for version in VERSIONS {
         let server = NatsServer::of_version(version, "");
-        let (mut exchange, _up) = Exchange::start(&server, server.ledger("", "orders"), "");
+        let (mut exchange, _up) =
+            Exchange::without_batches(&server, server.ledger("", "orders"), "");
         let mut former = server.client();
         former.subscribe("former");
         former.publish(
@@ -161,7 +174,7 @@ fn no_message_overtakes_those_that_a_former_leader_still_receives() {
 #[test]
 fn messages_that_a_full_queue_has_delayed_keep_their_place_after_a_kill() {
     let server = NatsServer::start("");
-    let (mut exchange, up) = Exchange::start(
+    let (mut exchange, up) = Exchange::without_batches(
         &server,
         server.ledger("", "orders"),
         "limits = { queue_max = 2 }",
@@ -232,19 +245,24 @@ fn publishing_continues_after_deleted_and_foreign_messages() {
 }
 
 #[test]
-fn an_older_stream_keeps_its_headers() {
-    let server = NatsServer::start("");
-    let old = json!({ "name": "MANES_orders_out", "subjects": ["manes.orders.out.>"] });
-    server
-        .client()
-        .request("$JS.API.STREAM.CREATE.MANES_orders_out", &old);
-    let mut reader = server.client();
-    reader.subscribe("manes.orders.out.>");
-    reader.await_server();
-    let (mut exchange, _up) = Exchange::start(&server, server.ledger("", "orders"), "");
-    exchange.send("a.out", 0..20, &[]);
-    exchange.assert_each_once_and_in_order(20);
-    for _ in 0..20 {
-        assert!(!reader.message().headers.contains("Nats-Expected"));
+fn a_reader_can_pass_all_headers_on_unless_batches_are_turned_on() {
+    for has_batches in [false, true] {
+        let server = NatsServer::start("");
+        let mut reader = server.client();
+        reader.subscribe("manes.orders.out.>");
+        reader.await_server();
+        let start = match has_batches {
+            true => Exchange::start,
+            false => Exchange::without_batches,
+        };
+        let (mut exchange, _up) = start(&server, server.ledger("", "orders"), "");
+        exchange.send("a.out", 0..20, &[]);
+        exchange.assert_each_once_and_in_order(20);
+        for _ in 0..20 {
+            assert_eq!(
+                reader.message().headers.contains("Nats-Expected"),
+                has_batches
+            );
+        }
     }
 }
