@@ -3,7 +3,7 @@
 use crate::output::print_note;
 use manes_cluster::{HostIdentity, HostObstacles, PeerService, SharedLedger, Term};
 use manes_format::ids::PublicKey;
-use manes_runtime::host::Host;
+use manes_runtime::host::{Host, OtherHosts};
 use manes_runtime::workers::{LeaderError, Worker, WorkerEnd};
 use manes_server::{Gateway, StandbyDoor};
 use std::convert::Infallible;
@@ -130,6 +130,18 @@ impl ToLeader {
 /// Resolves when another host has taken over, or this one.
 async fn end_of(term: u64, mut terms: watch::Receiver<Term>) {
     let _leads = terms.wait_for(|now| now.number != term).await;
+}
+
+/// The hosts that answer on the server of a ledger.
+#[derive(Debug)]
+pub(crate) struct RunningHosts(pub(crate) SharedLedger);
+
+impl OtherHosts for RunningHosts {
+    fn older(&self) -> Result<Option<String>, String> {
+        let hosts = self.0.hosts().map_err(|error| error.to_string())?;
+        let older = hosts.iter().find(|status| !status.decompresses);
+        Ok(older.map(|status| status.host.to_string()))
+    }
 }
 
 /// The leader's end of the connections.

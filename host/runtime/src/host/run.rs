@@ -99,6 +99,7 @@ pub struct Host {
     pub(super) arrivals: Arc<tokio::sync::RwLock<()>>,
     pub(super) attachments: super::attachments::Attachments,
     pub(super) threads: super::chats::ThreadLocks,
+    pub(super) others: std::sync::OnceLock<Arc<dyn super::OtherHosts>>,
     /// Locked while a user is erased.
     pub(super) forgetting: Mutex<()>,
     pub(super) commands: mpsc::Sender<RouterCommand>,
@@ -221,6 +222,7 @@ impl Host {
             arrivals: Arc::default(),
             attachments: super::attachments::Attachments::default(),
             threads: super::chats::ThreadLocks::default(),
+            others: std::sync::OnceLock::new(),
             forgetting: Mutex::default(),
             commands,
             workers,

@@ -12,6 +12,7 @@ pub(crate) mod erasing;
 mod events;
 mod faults;
 mod hosts;
+mod older_hosts;
 mod peers;
 mod requests;
 mod restore;

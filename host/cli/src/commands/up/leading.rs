@@ -6,7 +6,7 @@ use super::process::{ClientServer, Process, STOPPING, Signals, WATCH};
 use crate::args::{Global, UpArgs};
 use crate::client::{self, HostClient};
 use crate::cluster::nats_events;
-use crate::cluster::peers::Standbys;
+use crate::cluster::peers::{RunningHosts, Standbys};
 use crate::exit::{CommandExit, coded};
 use crate::observers::{ObserverLinks, Observers};
 use crate::output::{self, print_note};
@@ -55,6 +55,9 @@ pub(super) async fn run(
     // This needs the ledger's lock, and must come before the first event is handled.
     let listener = socket::listen(&path)?;
     let shared = process.parts.shared.clone();
+    if let Some(shared) = &shared {
+        host.share_with(Arc::new(RunningHosts(shared.clone())));
+    }
     let metrics = process.metrics.as_ref().map(|(page, _)| page.clone());
     let observers = Observers::open(args, &host, metrics).await?;
     let links = ObserverLinks {
