@@ -234,6 +234,10 @@ fn detail(record: &RecordView) -> String {
             };
             format!("{answer}  by {}", text(&record.principal))
         }
+        "workspace" => (0..)
+            .zip(["chunk", "step", "connection", "result"])
+            .find(|(status, _)| record.status == Some(*status))
+            .map_or_else(String::new, |(_, part)| part.into()),
         "unknown" => "written by a newer version of manes".into(),
         _ => format!("by {}", text(&record.principal)),
     }
