@@ -68,8 +68,12 @@ pub(super) async fn build(
         .env("MANES_DOTENV_NAMES", target.dotenv.join("\n"))
         .env("MANES_HOME", std::path::absolute(home)?)
         .env("MANES_BINARY", std::env::current_exe()?)
-        // A packaged program accepts only the prebuilt interpreters of its own release.
-        .envs(option_env!("MANES_PREBUILT_DIGESTS").map(|all| ("MANES_PREBUILT_DIGESTS", all)))
+        // A packaged program accepts only the prebuilt interpreters of its own release. Their digests are written into the
+        // finished file, so the compiler must not rely on this text.
+        .envs(
+            std::hint::black_box(option_env!("MANES_PREBUILT_DIGESTS"))
+                .map(|all| ("MANES_PREBUILT_DIGESTS", all)),
+        )
         .stdin(Stdio::null())
         .stdout(progress)
         .stderr(Stdio::piped())
