@@ -153,7 +153,10 @@ impl Host {
             let source = owned.source();
             let loaded = source.compile(&wasm, &bytes)?;
             source.fits(&loaded)?;
-            Ok::<_, HostError>(ComponentWithBytes { loaded, bytes })
+            Ok::<_, HostError>(ComponentWithBytes {
+                loaded,
+                bytes: Arc::new(bytes),
+            })
         });
         let compiled = tokio::select! {
             compiled = compiling => compiled.map_err(|_| HostError::Stopped)??,

@@ -165,7 +165,7 @@ pub struct PreparedManifest {
 #[derive(Debug)]
 pub(super) struct ComponentWithBytes {
     pub(super) loaded: Arc<CompiledComponent>,
-    pub(super) bytes: Vec<u8>,
+    pub(super) bytes: Arc<Vec<u8>>,
 }
 
 /// Lists the components that are loaded at the start.
@@ -327,7 +327,7 @@ impl PreparedManifest {
             digest,
             ComponentWithBytes {
                 loaded: loaded.clone(),
-                bytes,
+                bytes: Arc::new(bytes),
             },
         );
         Ok(loaded)
