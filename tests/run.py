@@ -1,23 +1,27 @@
 """Runs the tests of the host, and lists those that this machine could not run.
 
-    python3 tests/run.py [FILTER...]
+    python3 tests/run.py [--all | FILTER...]
 
 Only tests whose names contain one of the filters run. nextest runs them if it is installed, and `cargo test`
 otherwise. Neither runner lets a running test skip itself. So such a test passes, and `manes_tests::skip` notes it
 in a file. The last line of this script has the corrected totals.
+`--all` adds the unit tests of the guests and of the second verifier.
 
 With nextest, MANES_TEST_PART selects a part: `short`, or some of the tests that take minutes, as a share such as
 `2/4` or a filter such as `binary(sim)`.
 """
 
+import contextlib
+import json
 import os
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
+import unittest
 from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -26,6 +30,7 @@ REPORT = ROOT / "target/nextest/default/junit.xml"
 # A selection of packages would change the features of libraries, and so compile wasmtime again.
 WORKSPACE = ["--workspace", "--locked"]
 PART = os.environ.get("MANES_TEST_PART", "")
+IGNORED = "marked with `ignore` in the source"
 
 
 @dataclass
@@ -35,6 +40,8 @@ class Totals:
     passed: int = 0
     failed: int = 0
     is_ok: bool = True
+    #: The tests that the runners have left out themselves, each with its reason.
+    ignored: list[tuple[str, str]] = field(default_factory=list)
 
 
 def selection(part: str) -> list[str]:
@@ -56,37 +63,68 @@ def nextest(totals: Totals, filters: list[str]) -> None:
         failed = int(report["failures"]) + int(report["errors"])
         totals.passed += int(report["tests"]) - failed
         totals.failed += failed
+        totals.ignored += [(test, IGNORED) for test in ignored_by_nextest(filters)]
 
 
-def cargo_test(totals: Totals, targets: str, filters: list[str]) -> None:
-    command = ["cargo", "test", *WORKSPACE, "--no-fail-fast", "--quiet", targets, "--", *filters]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, errors="replace") as cargo:
+def ignored_by_nextest(filters: list[str]) -> list[str]:
+    """Its report has only the tests that ran."""
+    options = ["--run-ignored", "only", "--message-format", "json", "--cargo-quiet", *selection(PART)]
+    listed = json.loads(subprocess.check_output(["cargo", "nextest", "list", *WORKSPACE, *options, "--", *filters]))
+    tests = (test for suite in listed["rust-suites"].values() for test in suite.get("testcases", {}).items())
+    return [name for name, test in tests if test["filter-match"]["status"] == "matches"]
+
+
+def cargo_test(totals: Totals, targets: list[str], filters: list[str], folder: Path = ROOT) -> None:
+    command = ["cargo", "test", *WORKSPACE, "--no-fail-fast", *targets, "--", *filters]
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True, errors="replace") as cargo:
         for line in cargo.stdout or []:
-            print(line, end="", flush=True)
+            print("." if line.endswith(" ... ok\n") else line, end="", flush=True)
             if result := re.match(r"test result: \w+\. (\d+) passed; (\d+) failed;", line):
                 totals.passed += int(result[1])
                 totals.failed += int(result[2])
+            elif ignored := re.match(r"test (.+) \.\.\. ignored(?:, (.+))?", line):
+                totals.ignored.append((ignored[1], ignored[2] or IGNORED))
     totals.is_ok &= cargo.returncode == 0
 
 
-def summary(totals: Totals, notes: str) -> str:
-    """Lists the skipped tests by what they need, and ends with the totals. Each note is `TEST<tab>NEED`.
+def python_test(totals: Totals, folder: Path) -> None:
+    with contextlib.chdir(folder):
+        result = unittest.TextTestRunner(verbosity=0).run(unittest.TestLoader().discover("."))
+    failed = len(result.failures) + len(result.errors)
+    totals.passed += result.testsRun - failed - len(result.skipped)
+    totals.failed += failed
+    totals.ignored += [(test.id(), reason) for test, reason in result.skipped]
+    totals.is_ok &= result.wasSuccessful()
 
-    A need that begins with `partly: ` is about some cases of a test, which still counts as passed.
+
+def summary(totals: Totals, notes: str) -> str:
+    """Lists the skipped tests by what they need, and ends with the totals. Each note is `TEST<tab>NEED<tab>INNER`.
+
+    INNER is empty, or a test of another runner inside TEST. In that case TEST itself still counts as passed.
     """
     skipped = defaultdict(set)
-    for note in notes.splitlines():
-        test, need = note.split("\t")
+    not_passed = set()
+    for test, need in totals.ignored:
         skipped[need].add(test)
+    for note in notes.splitlines():
+        test, need, inner = note.split("\t")
+        skipped[need].add(f"{test}: {inner}" if inner else test)
+        if not inner:
+            not_passed.add(test)
     lines = []
     for need, tests in sorted(skipped.items()):
         lines += [f"\nSKIPPED: {need}", *(f"    {test}" for test in sorted(tests))]
-    count = len(set().union(*(tests for need, tests in skipped.items() if not need.startswith("partly: "))))
-    return "\n".join([*lines, "", f"{totals.passed - count} passed, {totals.failed} failed, {count} skipped"])
+    if sys.platform != "linux":
+        lines += ["\nSKIPPED, and not counted: only Linux has fresh_memory, tools::confined and host/connect/tests"]
+    if sys.platform != "linux" or "MANES_TEST_PORTABLE" in os.environ:
+        lines += ["\nSKIPPED, and not counted: light_agents_have_a_higher_priority_than_heavy_ones needs Linux"]
+    count = len(set().union(*skipped.values()))
+    return "\n".join([*lines, "", f"{totals.passed - len(not_passed)} passed, {totals.failed} failed, {count} skipped"])
 
 
 def main() -> None:
-    filters = sys.argv[1:]
+    has_all = sys.argv[1:] == ["--all"]
+    filters = [] if has_all else sys.argv[1:]
     os.chdir(ROOT)
     commit = subprocess.run("git rev-parse HEAD", shell=True, capture_output=True, text=True, check=False).stdout
     rotation = os.environ.setdefault("MANES_ROTATION", str(int(commit[:6] or "0", 16)))
@@ -94,13 +132,16 @@ def main() -> None:
     totals = Totals()
     with tempfile.NamedTemporaryFile("r") as notes:
         os.environ["MANES_TEST_SKIPPED"] = notes.name
+        if has_all:
+            cargo_test(totals, [], [], ROOT / "guests")
+            python_test(totals, ROOT / "tests/verifier")
         if shutil.which("cargo-nextest"):
             nextest(totals, filters)
         else:
             print("cargo-nextest is not installed, so the tests run more slowly and without time limits.", flush=True)
-            cargo_test(totals, "--tests", filters)
+            cargo_test(totals, ["--tests"], filters)
         if not filters and PART in ("", "short"):
-            cargo_test(totals, "--doc", [])
+            cargo_test(totals, ["--doc"], [])
         print(summary(totals, notes.read()))
     if totals.is_ok and totals.passed == 0:
         sys.exit(f"no test has a name that contains {' or '.join(filters)}")

@@ -10,7 +10,32 @@ const NOTES: &str = "MANES_TEST_SKIPPED";
 /// # Panics
 /// Panics if the note cannot be written, because the test would then count as passed.
 pub fn skip(need: &str) {
-    eprintln!("SKIPPED: {need}");
+    note(need, "");
+}
+
+/// Reports each test that another runner has skipped inside the current test.
+///
+/// It reads the output of Node.js, `go test -v`, `zig test` and `pytest -rs --no-fold-skipped`.
+pub fn report_inner(output: &str, need: &str) {
+    for test in output.lines().filter_map(skipped_in) {
+        note(need, &test.replace('\t', " "));
+    }
+}
+
+fn skipped_in(line: &str) -> Option<&str> {
+    let line = line.trim();
+    ["SKIPPED ", "--- SKIP: ", "﹣ "]
+        .iter()
+        .find_map(|mark| line.strip_prefix(mark))
+        .or_else(|| line.strip_suffix("...SKIP"))
+        .or_else(|| {
+            line.strip_prefix("ok ")
+                .filter(|test| test.contains(" # SKIP"))
+        })
+}
+
+fn note(need: &str, inner: &str) {
+    eprintln!("SKIPPED: {need} {inner}");
     let Some(notes) = std::env::var_os(NOTES) else {
         return;
     };
@@ -20,6 +45,25 @@ pub fn skip(need: &str) {
     let notes = std::fs::File::options().append(true).open(notes);
     // One write appends the whole line, so the notes of concurrent tests do not mix.
     notes
-        .and_then(|mut notes| notes.write_all(format!("{test}\t{need}\n").as_bytes()))
+        .and_then(|mut notes| notes.write_all(format!("{test}\t{need}\t{inner}\n").as_bytes()))
         .expect("failed to note a skipped test");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::skipped_in;
+
+    #[test]
+    fn only_the_skipped_tests_of_each_runner_are_found() {
+        for (skipped, other) in [
+            ("SKIPPED a.py::test_one - Skipped: why", "1 skipped in 0.1s"),
+            ("    ok 1 - one # SKIP why", "ok 2 - two"),
+            ("﹣ one (0.4ms) # why", "ℹ skipped 1"),
+            ("--- SKIP: TestA/one (0.00s)", "ok  \tagent\t0.1s"),
+            ("1/2 a.test.one...SKIP", "2/2 a.test.two...OK"),
+        ] {
+            assert!(skipped_in(skipped).unwrap().contains("one"), "{skipped}");
+            assert_eq!(skipped_in(other), None);
+        }
+    }
 }

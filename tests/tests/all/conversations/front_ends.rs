@@ -16,8 +16,12 @@ fn unchanged_clients_hold_whole_conversations() {
         manes_tests::skip(need);
         return;
     }
-    Cmd::program("node")
+    let ran = Cmd::program("node")
         .arg(repository().join("tests/front-ends/run.mjs"))
         .env("MANES_BINARY", binary("manes"))
         .ok();
+    manes_tests::skipped::report_inner(
+        &ran.stdout,
+        "run `./justw frameworks`, and then `GRAPH=python ./justw front-ends`",
+    );
 }

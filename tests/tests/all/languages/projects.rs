@@ -196,16 +196,24 @@ when  = "3"
 text  = "It has three words."
 "#;
 
-/// Runs unit tests in a shell, with the installed compilers in `PATH`.
+/// Runs unit tests in a shell, with the installed compilers in `PATH`, and reports the skipped ones.
 #[track_caller]
-fn unit_tests(folder: &Path, command: &str) -> Ran {
+fn unit_tests(folder: &Path, command: &str) {
     let path = std::env::var("PATH").unwrap_or_default();
     let programs = tools::programs();
-    Cmd::program("sh")
+    let ran = Cmd::program("sh")
         .inside(folder)
         .env("PATH", format!("{programs}:{path}"))
+        .env("PYTEST_ADDOPTS", "-rfEs --no-fold-skipped")
+        // pytest cuts the reasons at this width.
+        .env("COLUMNS", "300")
         .args(["-c", command])
-        .ok()
+        .ok();
+    let need = match command.starts_with("pytest") {
+        true => "run `./justw frameworks python/unit`, which has more libraries".to_owned(),
+        false => format!("see the conditions of these tests of `{command}`"),
+    };
+    manes_tests::skipped::report_inner(&(ran.stdout + &ran.stderr), &need);
 }
 
 #[test]
@@ -232,7 +240,7 @@ fn typescript() {
 
 #[test]
 fn go() {
-    let tests = "go test ./... && go vet ./...";
+    let tests = "go test -v ./... && go vet ./...";
     an_agent_runs_and_replays("go", "agent.go", tests);
     a_capability_builds("go", tests);
     a_toolbox_has_tools("go", tests);
@@ -275,7 +283,7 @@ fn a_rust_toolbox_has_tools() {
     a_toolbox_has_tools("rust", "cargo test --offline");
 }
 
-/// Runs the unit tests of an SDK, and reports how many of them pytest has skipped.
+/// Runs the unit tests of an SDK.
 #[track_caller]
 fn the_tests_of_an_sdk_pass(folder: &str, command: &str) {
     let desk = Desk::new("");
@@ -286,13 +294,7 @@ fn the_tests_of_an_sdk_pass(folder: &str, command: &str) {
     let sdks = desk.folder().join("sdk-guest");
     copy(&repository().join("sdk-guest"), &sdks);
     copy(&repository().join("wit"), &desk.folder().join("wit"));
-    let ran = unit_tests(&sdks.join(folder), command);
-    let totals = ran.stdout.lines().last().unwrap_or_default();
-    if totals.contains(" skipped") {
-        manes_tests::skip(&format!(
-            "partly: {totals}; `./justw frameworks python/unit` has more libraries"
-        ));
-    }
+    unit_tests(&sdks.join(folder), command);
 }
 
 #[test]
@@ -307,7 +309,7 @@ fn sdk_javascript() {
 
 #[test]
 fn sdk_go() {
-    the_tests_of_an_sdk_pass("go", "go test ./... && go vet ./...");
+    the_tests_of_an_sdk_pass("go", "go test -v ./... && go vet ./...");
 }
 
 #[test]
