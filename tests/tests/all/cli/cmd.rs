@@ -33,6 +33,27 @@ pub(crate) fn until<T>(what: &str, mut fact: impl FnMut() -> Option<T>) -> T {
     }
 }
 
+/// Ever longer time limits, for a test whose limit must expire in a certain state. The test takes the next one only if
+/// the machine was too slow to reach that state, and fails after the last one.
+pub(crate) fn growing_limits(first: u64) -> impl Iterator<Item = u64> {
+    (0..).map(move |doublings| {
+        assert!(doublings < 9, "no time limit was long enough");
+        first << doublings
+    })
+}
+
+/// Repeats a command with a growing `--timeout` until it reports a state. Its flow must stay unfinished, and its event
+/// needs an `--id`.
+#[track_caller]
+pub(crate) fn unfinished(run: impl Fn() -> Cmd, is_reached: impl Fn(&Ran) -> bool) -> Ran {
+    std::iter::once(0)
+        .chain(growing_limits(1))
+        .map(|seconds| run().args(["--timeout", &seconds.to_string()]).exits(6))
+        .inspect(|ran| eprintln!("{}{}", ran.stdout, ran.stderr))
+        .find(is_reached)
+        .expect("the limits do not run out")
+}
+
 /// A command that is about to run.
 pub(crate) struct Cmd {
     command: Command,
@@ -301,6 +322,10 @@ impl Running {
             collector.join().expect("the thread does not panic");
         }
         self.errors()
+    }
+
+    pub(crate) fn has_ended(&mut self) -> bool {
+        matches!(self.child.try_wait(), Ok(Some(_)))
     }
 
     /// Fails if the process has ended.

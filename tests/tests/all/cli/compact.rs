@@ -114,15 +114,15 @@ fn a_waiting_event_keeps_its_content() {
     desk.flow("how many rows?");
     Cmd::manes(&desk).args(["pause", "critic"]).ok();
     let question = question_data("how many rows?", "penguins.csv");
-    Cmd::manes(&desk)
-        .args(["run", "csv.question", &question, "--timeout", "3"])
-        .exits(6);
+    let ask = || Cmd::manes(&desk).args(["run", "csv.question", &question, "--id", "waits"]);
+    super::cmd::unfinished(ask, |ran| ran.stderr.contains("critic is paused"));
     assert!(run_compact(&desk, &["--older-than", "0s"])["bodies"].as_u64() > Some(10));
     Cmd::manes(&desk).args(["resume", "critic"]).ok();
     let answered = Cmd::manes(&desk)
         .args(["run", "csv.question", &question])
         .ok();
     assert_eq!(answered.json()["answer"], 344);
+    ask().ok();
     let [first, waited, _] = &flows(&desk)[..] else {
         panic!("three flows")
     };

@@ -1,6 +1,6 @@
 //! A user's desk: a temporary folder with a manifest, a ledger, data and a home with the keys.
 
-use super::cmd::{Cmd, Ran, Running};
+use super::cmd::{Cmd, Ran, Running, until};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
@@ -211,10 +211,9 @@ impl Up {
     pub(crate) fn interrupt_twice(self) -> Ran {
         self.running.signal("INT");
         // The host removes its control socket when it receives the first signal.
-        while self.control.exists() {
-            std::thread::sleep(std::time::Duration::from_millis(10));
-        }
-        std::thread::sleep(std::time::Duration::from_millis(500));
+        until("the answer to the first signal", || {
+            (!self.control.exists() && self.errors().contains("stopping:")).then_some(())
+        });
         self.running.signal("INT");
         self.running.end("up, after two SIGINT")
     }

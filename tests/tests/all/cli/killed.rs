@@ -4,7 +4,7 @@
 //! twice. All requests for one effect have the same idempotency key. In the end every intent has an
 //! outcome, which can be an unknown outcome.
 
-use super::cmd::{Cmd, until};
+use super::cmd::{Cmd, unfinished, until};
 use super::desk::Desk;
 use manes_tests::{TestServer, components};
 use serde_json::{Value, json};
@@ -73,7 +73,7 @@ fn a_host_killed_at_any_moment_loses_nothing_and_does_nothing_twice() {
         ]);
         let work = steps.to_string();
         let run = Cmd::manes(&desk)
-            .args(["run", "a.do", &work, "--id", &id, "--timeout", "20"])
+            .args(["run", "a.do", &work, "--id", &id, "--timeout", "600"])
             .start();
         // The kill comes before the event is submitted, during its flow, or after its end.
         std::thread::sleep(Duration::from_micros((random >> 33) % (2 * run_us)));
@@ -128,8 +128,11 @@ fn an_interrupted_write_becomes_a_question_if_its_grant_says_so() {
     ));
     let up = desk.up();
     let work = json!([["http", "POST", server.url("/hang")]]).to_string();
-    let run = ["run", "a.do", &work, "--id", "one", "--timeout", "3"];
-    let first = Cmd::manes(&desk).args(run).start();
+    let run = ["run", "a.do", &work, "--id", "one"];
+    let first = Cmd::manes(&desk)
+        .args(run)
+        .args(["--timeout", "600"])
+        .start();
     until("the request", || {
         (!server.requests().is_empty()).then_some(())
     });
@@ -141,11 +144,9 @@ fn an_interrupted_write_becomes_a_question_if_its_grant_says_so() {
     up.kill();
     assert_ne!(first.end("a run whose host is killed").code, Some(0));
     // A caller that waits for the flow learns that the agent needs a decision.
-    let late = Cmd::manes(&desk).args(run).exits(6);
-    assert!(
-        late.stderr.contains("a needs a decision about a write"),
-        "{}",
-        late.stderr
+    unfinished(
+        || Cmd::manes(&desk).args(run),
+        |ran| ran.stderr.contains("a needs a decision about a write"),
     );
     let asked = Cmd::reading(&desk).args(["answer", "--json"]).ok().json();
     let id = asked[0]["activation"].as_str().expect("an id").to_owned();

@@ -209,10 +209,8 @@ fn the_same_id_with_other_content_is_a_recorded_conflict_and_exit_3() {
 #[test]
 fn an_unfinished_flow_is_exit_6_and_nothing_is_lost() {
     let desk = Desk::csv_without_table();
-    let unfinished = run(&desk, &question_data(COUNT, "penguins.csv"))
-        .args(["--id", "w", "--timeout", "0", "--json"])
-        .exits(6)
-        .json();
+    let ask = || run(&desk, &question_data(COUNT, "penguins.csv")).args(["--id", "w", "--json"]);
+    let unfinished = super::cmd::unfinished(ask, |ran| !ran.stdout.is_empty()).json();
     assert_eq!(
         (&unfinished["status"], &unfinished["results"]),
         (&json!("not finished in time"), &json!([]))

@@ -1,6 +1,6 @@
 //! `dead`, `requeue`, `cancel`, `pause` and `resume`, with and without a running host.
 
-use super::cmd::Cmd;
+use super::cmd::{Cmd, unfinished};
 use super::desk::{Desk, question_data};
 use serde_json::{Value, json};
 
@@ -93,15 +93,13 @@ fn a_paused_agent_holds_its_flow_until_it_is_resumed_or_the_flow_is_cancelled() 
             .args(["pause", "missing"])
             .refuses(2, &["agent missing does not exist", "critic"]);
         let question = question_data("how many rows?", "penguins.csv");
-        let ask = ["run", "csv.question", &question, "--timeout", "3"];
-        let late = Cmd::manes(&desk).args(ask).exits(6);
-        assert!(
-            late.stderr
-                .contains("critic is paused; run `manes resume critic`"),
-            "{}",
-            late.stderr
-        );
-        let waiting = Cmd::manes(&desk).args(ask).arg("--json").exits(6).json();
+        let ask = |id| Cmd::manes(&desk).args(["run", "csv.question", &question, "--id", id]);
+        let hint = "critic is paused; run `manes resume critic`";
+        unfinished(|| ask("kept"), |ran| ran.stderr.contains(hint));
+        let critic = || Cmd::manes(&desk).arg("agents").json()["agents"][0].take();
+        let second = || ask("cancelled").arg("--json");
+        unfinished(second, |_| critic()["queued"] == 2);
+        let waiting = unfinished(second, |ran| ran.stdout.contains(hint)).json();
         let flow = waiting["flow"].as_str().expect("a flow").to_owned();
         assert_eq!(
             waiting["waiting"].as_array().map(Vec::len),
@@ -114,10 +112,9 @@ fn a_paused_agent_holds_its_flow_until_it_is_resumed_or_the_flow_is_cancelled() 
             .args(["resume", "critic"])
             .refuses(2, &["not paused"]);
         // The cancelled flow ends. The other one continues.
-        let answered = Cmd::manes(&desk)
-            .args(["run", "csv.question", &question])
-            .ok();
-        assert_eq!(answered.json()["answer"], 344);
+        for id in ["new", "kept"] {
+            assert_eq!(ask(id).ok().json()["answer"], 344);
+        }
         drop(up.map(super::desk::Up::terminate));
         let flows = Cmd::reading(&desk).args(["flows", "--json"]).ok().json();
         // The first flow is from before the pause.

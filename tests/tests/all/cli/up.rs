@@ -1,7 +1,7 @@
 //! `manes up`, `load`, `swap` and `unload`: requests to a running host, and the ledger after the
 //! host was stopped or killed.
 
-use super::cmd::{Cmd, until};
+use super::cmd::{Cmd, unfinished, until};
 use super::desk::{Desk, question_data};
 use manes_tests::TestHost;
 use serde_json::{Value, json};
@@ -167,10 +167,8 @@ fn a_host_ends_cleanly_on_either_signal_and_the_ledger_is_whole_and_free() {
 fn sigterm_while_a_flow_waits_ends_the_host_and_loses_nothing() {
     let desk = Desk::csv_without_table();
     let up = desk.up();
-    let waits = run(&desk, "how many rows?")
-        .args(["--timeout", "0", "--json"])
-        .exits(6)
-        .json();
+    let ask = || run(&desk, "how many rows?").args(["--id", "one", "--json"]);
+    let waits = unfinished(ask, |ran| ran.stdout.contains("waits for")).json();
     let stopped = up.terminate();
     assert_eq!(stopped.code, Some(0), "{}", stopped.stderr);
     verified(&desk);
@@ -193,7 +191,7 @@ fn sigterm_while_a_caller_waits_ends_the_host_and_answers_the_caller() {
     let desk = Desk::csv_without_table();
     let up = desk.up();
     let caller = run(&desk, "how many rows?")
-        .args(["--timeout", "60"])
+        .args(["--timeout", "600"])
         .start();
     until("the event in the ledger", || {
         let log = Cmd::reading(&desk)
@@ -587,35 +585,36 @@ fn a_timeout_reports_running_attempts_and_retries() {
         "capabilities = [\"fixture:echo/echo\"]\n[capability.echo]\n{}",
         component("echo")
     );
-    let section = agent + &echo;
+    let gate = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let url = format!("http://{}/", gate.local_addr().expect("an address"));
+    let section = format!("{agent}http = ['GET {url}']\nlimits.deadline_ms = 3_600_000\n{echo}");
     let desk = Desk::new(&section);
     let up = desk.up();
-    let work = "[[\"sleep\", 20000]]";
+    let work = "[[\"sleep\", 3000000]]";
     Cmd::manes(&desk).args(["emit", "a.do", work]).ok();
     let running = || {
         Cmd::manes(&desk).args(["agents", "--json"]).ok().json()["agents"][0]["running"].as_u64()
     };
     until("the attempt", || running().filter(|count| *count == 1));
-    let late = Cmd::manes(&desk)
-        .args(["run", "a.do", work, "--timeout", "1"])
-        .exits(6);
-    assert!(
-        late.stderr.contains("a has ") && late.stderr.contains(" running attempt"),
-        "{}",
-        late.stderr
+    let run = |id: &str, work: &str| Cmd::manes(&desk).args(["run", "a.do", work, "--id", id]);
+    unfinished(
+        || run("late", work),
+        |ran| ran.stderr.contains("a has 2 running attempts"),
     );
-    let retrying = Cmd::manes(&desk)
-        .args([
-            "run",
-            "a.do",
-            "[[\"echo-panic\", \"gone\"]]",
-            "--timeout",
-            "1",
-        ])
-        .exits(6);
+    // The agent is paused before this attempt fails, so that its retry never begins.
+    let failing = json!([["http", "GET", url], ["echo-panic", "gone"]]).to_string();
+    Cmd::manes(&desk)
+        .args(["emit", "a.do", &failing, "--id", "retrying"])
+        .ok();
+    let request = gate.accept().expect("a request");
+    Cmd::manes(&desk).args(["pause", "a"]).ok();
+    drop((gate, request));
+    let retrying = unfinished(
+        || run("retrying", &failing),
+        |ran| ran.stderr.contains("a will retry"),
+    );
     assert!(
-        retrying.stderr.contains("a will retry")
-            && retrying.stderr.contains("capability echo failed"),
+        retrying.stderr.contains("capability echo failed"),
         "{}",
         retrying.stderr
     );

@@ -5,7 +5,6 @@ use super::desk::{Desk, Up};
 use crate::shared;
 use serde_json::Value;
 use std::path::Path;
-use std::time::Duration;
 
 /// Names and components of the deployed agents.
 fn agents(desk: &Desk) -> Vec<(Value, Value)> {
@@ -72,6 +71,7 @@ fn with_watch_saved_sources_are_built() {
     let desk = Desk::new("");
     let file = |name: &str| desk.folder().join(name);
     std::fs::write(file("script.wasm"), script()).expect("a file");
+    std::fs::write(file("b.wasm"), script()).expect("a file");
     std::fs::write(file(".gitignore"), "*.tmp\n").expect("a file");
     std::fs::create_dir(file("src")).expect("a folder");
     // The component is a script with a custom section for each source. The name of the section is
@@ -80,7 +80,8 @@ fn with_watch_saved_sources_are_built() {
     save(&file("src/a"), b'a');
     desk.write_manifest(
         "[agent.a]\ncomponent = \"out/a.wasm\"\nsubscribe = [\"a.do\"]\n\
-         build = \"mkdir -p out && cat script.wasm $(find src -type f) > out/a.wasm\"\n",
+         build = \"mkdir -p out && cat script.wasm $(find src -type f) > out/a.wasm\"\n\
+         [agent.b]\ncomponent = \"b.wasm\"\nsubscribe = [\"b.do\"]\n",
     );
     let up = desk.up_with(&["--watch"]);
     let mut active = agents(&desk);
@@ -105,8 +106,12 @@ fn with_watch_saved_sources_are_built() {
     wait("a later change in this folder");
     let before = agents(&desk);
     save(&file("src/ignored.tmp"), b'g');
-    std::thread::sleep(Duration::from_secs(1));
-    assert_eq!(agents(&desk), before, "Git ignores this file");
+    // The host builds everything that is outdated before it loads this later change.
+    std::fs::write(file("b.wasm"), [script(), vec![0, 2, 1, b'h']].concat()).expect("a file");
+    let after = until("the other component", || {
+        Some(agents(&desk)).filter(|agents| agents[1] != before[1])
+    });
+    assert_eq!(after[0], before[0], "Git ignores this file");
     assert_eq!(up.terminate().code, Some(0));
 }
 
