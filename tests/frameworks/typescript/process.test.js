@@ -31,9 +31,10 @@ async function start(context, code) {
   write((await build({ 'db.ts': code })).forHost.process.files);
   // Node would connect a child through sockets, and the host uses pipes.
   const child = spawn('sh', ['-c', 'cat | node run.mjs | cat'], {
-    stdio: ['pipe', 'pipe', 'ignore'],
+    stdio: 'pipe',
   });
   context.after(() => child.stdin.end());
+  child.stderr.resume();
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   async function send(message) {
     child.stdin.write(`${JSON.stringify(message)}\n`);
@@ -115,12 +116,13 @@ test('prints stay off the channel, and the process ends with its input', async (
     context,
     `import { execSync } from 'node:child_process';
     export function loud() { console.log('a'); execSync('echo b; cat', { stdio: 'inherit' }); return __dirname; }
-    export function spin() { for (;;); }`,
+    export function spin() { execSync('echo spins >&2', { stdio: 'inherit' }); for (;;); }`,
   );
   assert.equal((await call('loud')).text, folder);
   assert.match((await call('constructor')).refused, /has no constructor/);
   call('spin');
-  setTimeout(() => child.stdin.end(), 200);
+  for await (const line of createInterface(child.stderr)) if (line === 'spins') break;
+  child.stdin.end();
   await once(child, 'exit');
 });
 

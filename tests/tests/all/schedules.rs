@@ -9,6 +9,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 const SECONDS: usize = 4;
+/// The topic of a second schedule, whose events show that the host has looked at all schedules again.
+const WITNESS: &str = "memory.witness";
 
 fn planned(desk: &Desk) -> Vec<String> {
     let flows = Cmd::reading(desk).args(["log", "--kind", "event", "--bodies", "--json"]);
@@ -17,7 +19,11 @@ fn planned(desk: &Desk) -> Vec<String> {
         let planned = event.pointer("/body/extensions/planned")?;
         Some(planned.as_str()?.to_owned())
     };
-    events.iter().filter_map(attribute).collect()
+    events
+        .iter()
+        .filter(|event| event["topic"] != WITNESS)
+        .filter_map(attribute)
+        .collect()
 }
 
 /// Checks that the events have each second between the first and the last one exactly once.
@@ -96,9 +102,19 @@ fn an_agent_sets_and_removes_a_schedule() {
     let up = desk.up();
     wait(&desk);
     steps(r#"[["unschedule", "tick"]]"#).ok();
-    std::thread::sleep(Duration::from_secs(2));
+    steps(&format!(
+        r#"[["schedule", "witness", "* * * * * *", "{WITNESS}"]]"#
+    ))
+    .ok();
+    let witnessed = |least: usize| {
+        until("the other schedule", || {
+            let log = Cmd::reading(&desk).args(["log", "--topic", WITNESS, "--json"]);
+            Some(log.ok().json_lines().len()).filter(|count| *count >= least)
+        })
+    };
+    witnessed(1);
     let last = planned(&desk).len();
-    std::thread::sleep(Duration::from_secs(2));
+    witnessed(witnessed(1) + 2);
     assert_eq!(planned(&desk).len(), last);
     up.terminate();
     check_seconds(&desk);

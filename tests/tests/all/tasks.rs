@@ -3,11 +3,10 @@
 //! Goal: the outcomes depend only on the ledger, nothing is left behind, and an agent that waits blocks no other. Method: the
 //! fixture `ask` starts tasks as its event says, in real hosts that are killed and restarted.
 
-use crate::cli::cmd::{Cmd, until};
+use crate::cli::cmd::{Cmd, growing_limits, until};
 use crate::cli::desk::{Desk, component};
 use manes_tests::seed::Seed;
 use serde_json::{Value, json};
-use std::time::Duration;
 
 /// A manifest with agents for these topics. The first one may emit events for all others.
 fn desk(topics: &[&str]) -> Desk {
@@ -128,10 +127,13 @@ fn nothing_is_left_of_tasks_that_the_agent_does_not_need() {
     let hour = 3_600_000;
     let first = json!({ "ask": tasks, "delays": [hour, 0, hour], "need": 1 });
     assert_eq!(ask(&desk, &first), json!(["open", { "done": [2] }, "open"]));
-    let late = json!({ "ask": tasks, "delays": [0, hour], "within_ms": 300 });
+    let late = |ms| json!({ "ask": tasks, "delays": [0, hour], "within_ms": ms });
+    let outcomes = growing_limits(300)
+        .map(|ms| ask(&desk, &late(ms)))
+        .find(|outcomes| outcomes[0] != "open" && outcomes[2] != "open");
     assert_eq!(
-        ask(&desk, &late),
-        json!([{ "done": [1] }, "open", { "done": [3] }])
+        outcomes,
+        Some(json!([{ "done": [1] }, "open", { "done": [3] }]))
     );
     let cancelled = json!({ "ask": tasks, "delays": [hour, 0, hour], "need": 1, "cancel": [0, 2] });
     let [_, after]: [Value; 2] = serde_json::from_value(ask(&desk, &cancelled)).expect("two lists");
@@ -142,18 +144,23 @@ fn nothing_is_left_of_tasks_that_the_agent_does_not_need() {
 
 #[test]
 fn an_agent_that_waits_continues_after_the_host_was_killed() {
-    let desk = desk(&["ask", "one"]);
+    let desk = desk(&["ask", "one", "two"]);
     let host = desk.up();
-    let work = json!({ "ask": [["one", { "answer": 1 }], ["one", { "answer": 2 }]], "delays": [0, 4_000] });
+    Cmd::manes(&desk).args(["pause", "two"]).ok();
+    let work = json!({ "ask": [["one", { "answer": 1 }], ["two", { "answer": 2 }]] });
     let send = ["emit", "ask", &work.to_string()];
     Cmd::manes(&desk).args(send).ok();
     let flow = || Cmd::reading(&desk).args(["flows"]).json()[0].clone();
     until("a task has ended", || {
-        (flow()["activations"] == 2).then_some(())
+        let events = Cmd::reading(&desk).args(["log", "--kind", "event"]);
+        events.ok().stdout.contains("one.done").then_some(())
     });
-    std::thread::sleep(Duration::from_millis(200));
+    until("the agent waits", || {
+        (Cmd::manes(&desk).arg("agents").json()["agents"][0]["parked"] == 1).then_some(())
+    });
     host.kill();
     let host = desk.up();
+    Cmd::manes(&desk).args(["resume", "two"]).ok();
     until("the flow has ended", || {
         (flow()["status"] == "done").then_some(())
     });

@@ -12,6 +12,7 @@ use manes_ledger::Entry;
 use manes_runtime::host::SubmissionReceipt;
 use manes_runtime::workers::{Worker, WorkerEnd};
 use manes_tests::host::engine;
+use manes_tests::running::WAIT_TIMEOUT;
 use manes_tests::{RunningHost, TestHost, TestServer, view};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -39,6 +40,7 @@ fn streams() -> (DuplexStream, DuplexStream) {
 fn host(server: &TestServer) -> TestHost {
     TestHost::script()
         .attempts(5)
+        .limits("deadline_ms = 600000")
         .line("concurrency = 64")
         .line("hosts = \"all\"")
         .line("capabilities = [{ interface = \"fixture:echo/echo\", on-unknown = \"repeat\" }]")
@@ -51,17 +53,26 @@ fn host(server: &TestServer) -> TestHost {
 async fn occupy(
     host: &RunningHost,
     worker: &Worker,
+    server: &TestServer,
     script: &Value,
 ) -> Result<Vec<SubmissionReceipt>> {
     worker.read_deployments(host.host.ledger())?;
     let mut submitted = Vec::new();
+    let end = tokio::time::Instant::now() + WAIT_TIMEOUT;
     while worker.started() == 0 {
         ensure!(
-            submitted.len() < ATTEMPTS_MAX,
+            tokio::time::Instant::now() < end,
             "the worker gets no attempts"
         );
+        // The worker may still prepare the deployment. Until then, each event replaces the last one.
+        if submitted.len() == ATTEMPTS_MAX
+            && let Some(SubmissionReceipt { flow, .. }) = submitted.pop()
+        {
+            host.host.cancel(flow, "client/tests").await?;
+        }
+        let requests = server.requests().len();
         submitted.push(host.submit("a.do", script).await?);
-        // The worker prepares the deployment in the meantime.
+        server.wait_for_requests(requests + 1).await?;
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     Ok(submitted)
@@ -83,7 +94,7 @@ async fn attempts_of_a_worker_that_has_gone_continue_on_the_leader() -> Result<(
         ["report", "a.reported"]
     ]);
     let test = async {
-        let submitted = occupy(&host, &worker, &script).await?;
+        let submitted = occupy(&host, &worker, &server, &script).await?;
         let last = submitted.last().context("an event")?.flow;
         host.wait_for_entry("request of the worker", |entry: &Entry| {
             entry.envelope.kind() == RecordKind::Intent
@@ -127,7 +138,7 @@ async fn a_worker_records_like_the_leader_and_ends_its_attempts_before_it_leaves
     let (near, far) = streams();
     let hanging = json!([["fetch", server.url("/hang")], ["report", "a.reported"]]);
     let test = async {
-        let mut submitted = occupy(&host, &worker, &hanging).await?;
+        let mut submitted = occupy(&host, &worker, &server, &hanging).await?;
         let before = worker.started();
         let flow = host
             .run(&json!([

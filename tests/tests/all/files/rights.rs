@@ -248,9 +248,7 @@ async fn a_named_pipe_in_a_granted_folder_is_not_opened() -> Result<()> {
         .status()?;
     ensure!(status.success(), "mkfifo failed");
     std::os::unix::fs::symlink("pipe", folder.path().join("link"))?;
-    let host = TestHost::script()
-        .directory(folder.path(), "/in", "read-write")
-        .limits("deadline_ms = 5000");
+    let host = TestHost::script().directory(folder.path(), "/in", "read-write");
     let host = host.start_memory().await?;
     let results = host
         .run_for_report(json!([

@@ -1,6 +1,7 @@
 //! Threads as transcripts, and the reasons for which their messages wait.
 
 use super::{Refunds, client, decide, start, team, texts, until_type};
+use crate::cli::cmd::until;
 use crate::models::mock::{Mock, Reply, clerk};
 use crate::users::manes;
 use crate::waiting::juggler;
@@ -41,13 +42,9 @@ fn waits_for(client: &DoorClient, flow: &str, reasons: &[&str]) {
             "reason",
         )
     };
-    for _ in 0..600 {
-        if read() == json!(reasons) {
-            return;
-        }
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
-    panic!("the flow waits for {}, not for {reasons:?}", read());
+    until(&format!("a flow that waits for {reasons:?}"), || {
+        (read() == json!(reasons)).then_some(())
+    });
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Every behaviour of a server becomes a value for the guest, and a record for the replay.
 
+use crate::cli::cmd::growing_limits;
 use anyhow::{Result, ensure};
 use manes_ledger::EmbeddedLedger;
 use manes_system::System;
@@ -189,20 +190,27 @@ async fn headers_over_their_limit_are_an_error_and_do_not_end_the_attempt() -> R
 #[tokio::test]
 async fn a_server_that_never_answers_is_ended_by_the_deadline() -> Result<()> {
     let server = TestServer::start().await?;
-    let host = granted(&server)
-        .limits("deadline_ms = 300")
-        .start_memory()
-        .await?;
-    let flow = host
-        .run(&json!([
-            ["now"],
-            ["http", "GET", server.url("/hang")],
-            ["emit", "a.never", "x"]
-        ]))
-        .await?;
-    let activation = view::ended_activation(&flow, "deadline", "limits = { deadline_ms = 600 }")?;
+    let script = json!([
+        ["now"],
+        ["http", "GET", server.url("/hang")],
+        ["emit", "a.never", "x"]
+    ]);
+    let mut limits = growing_limits(300);
+    let (ms, host, flow) = loop {
+        let ms = limits.next().expect("a limit");
+        let host = granted(&server)
+            .limits(&format!("deadline_ms = {ms}"))
+            .start_memory()
+            .await?;
+        let flow = host.run(&script).await?;
+        if !server.requests().is_empty() {
+            break (ms, host, flow);
+        }
+    };
+    let advice = format!("limits = {{ deadline_ms = {} }}", 2 * ms);
+    let activation = view::ended_activation(&flow, "deadline", &advice)?;
     ensure!(
-        activation.elapsed_ns >= 300_000_000,
+        activation.elapsed_ns >= ms * 1_000_000,
         "{} ns",
         activation.elapsed_ns
     );

@@ -7,9 +7,9 @@ use super::tools;
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, repository};
 use crate::models::mock::{Mock, Reply, call};
+use manes_tests::running::WAIT_TIMEOUT;
 use serde_json::{Value, json};
 use std::sync::{Arc, Condvar, Mutex};
-use std::time::Duration;
 
 /// The groups of the requests that have arrived.
 #[derive(Default)]
@@ -31,9 +31,9 @@ impl Meeting {
         self.changed.notify_all();
         let is_incomplete =
             |arrived: &mut Vec<String>| arrived.iter().filter(|each| *each == group).count() < size;
-        let waited =
-            self.changed
-                .wait_timeout_while(arrived, Duration::from_secs(20), is_incomplete);
+        let waited = self
+            .changed
+            .wait_timeout_while(arrived, WAIT_TIMEOUT, is_incomplete);
         if waited.expect("no panic").1.timed_out() {
             return format!("{who} was alone");
         }

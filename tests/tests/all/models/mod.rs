@@ -136,7 +136,8 @@ fn a_request_is_repeated_after_errors_that_pass() {
         ("silent", ""),
     ] {
         let uses = format!("openai/{name}");
-        let sections = model(&server, "default", &uses, "stall_s = 1") + SECRET;
+        let limit = if name == "silent" { "stall_s = 1" } else { "" };
+        let sections = model(&server, "default", &uses, limit) + SECRET;
         let desk = Desk::new(&manifest("", &sections));
         let ran = ask(&desk, "Good morning").json();
         assert_eq!(ran["results"][0]["data"], "\"Good day\"", "{name}: {ran}");

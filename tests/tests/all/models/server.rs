@@ -17,10 +17,6 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::Duration;
-
-/// The pause of the model `silent`. It is longer than the limit in the tests.
-const SILENCE: Duration = Duration::from_secs(5);
 
 /// The requests for each model.
 type Requests = Arc<Mutex<HashMap<String, Vec<Value>>>>;
@@ -122,8 +118,8 @@ fn serve(stream: TcpStream, requests: &Requests) -> std::io::Result<()> {
             ("cut", 1) => return stream_events(out, &events[..2]),
             ("silent", 1) => {
                 stream_events(out, &events[..2])?;
-                thread::sleep(SILENCE);
-                return Ok(());
+                // The silence lasts until the client gives up.
+                return out.read_to_end(&mut Vec::new()).map(drop);
             }
             _ => return stream_events(out, &events),
         }

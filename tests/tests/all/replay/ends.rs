@@ -2,6 +2,7 @@
 //! forever.
 
 use super::verdicts::replayed;
+use crate::cli::cmd::growing_limits;
 use anyhow::{Context as _, Result, ensure};
 use manes_format::record::RecordKind;
 use manes_runtime::attempt_record::AttemptRecord;
@@ -99,16 +100,21 @@ async fn an_attempt_that_was_cancelled_replays_to_its_end() -> Result<()> {
 /// made it.
 #[tokio::test]
 async fn the_call_that_was_running_at_the_deadline_is_reported() -> Result<()> {
-    let host = TestHost::script()
-        .limits("deadline_ms = 300")
-        .start_memory()
-        .await?;
-    let flow = host.run(&json!([["sleep", 600_000]])).await?;
-    let attempt = host
-        .record(flow.flow)?
-        .attempts
-        .pop()
-        .context("an attempt")?;
+    let mut limits = growing_limits(300);
+    let (host, attempt) = loop {
+        let limit = format!("deadline_ms = {}", limits.next().context("a limit")?);
+        let host = TestHost::script().limits(&limit).start_memory().await?;
+        let flow = host.run(&json!([["sleep", 600_000]])).await?;
+        let attempt = host
+            .record(flow.flow)?
+            .attempts
+            .pop()
+            .context("an attempt")?;
+        // The guest has created its timer.
+        if !attempt.recorded_calls()?.is_empty() {
+            break (host, attempt);
+        }
+    };
     let mut replayer = Replayer::new(fresh_engine(), System::real(), None)?;
     let (verdict, calls) = replayer.replay_with_calls(&host.ledger, &attempt).await?;
     ensure!(

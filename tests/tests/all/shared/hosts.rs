@@ -305,16 +305,18 @@ fn an_agent_that_waits_for_tasks_continues_on_the_next_leader() {
             "[agent.{name}]\ncomponent = {component:?}\nsubscribe = [\"{name}\"]\npublish = [{topics}]\n"
         )
     };
-    let agents = agent("ask", "\"a.out\", \"one\", \"ask.done\"") + &agent("one", "\"one.done\"");
+    let agents = agent("ask", "\"a.out\", \"one\", \"two\", \"ask.done\"")
+        + &agent("one", "\"one.done\"")
+        + &agent("two", "\"two.done\"");
     let (first, leader, second) = two_machines(&ledger, &agents);
-    let _standby = manes(&second, &ledger).args(["up", "--json"]).start();
+    manes(&first, &ledger).args(["pause", "two"]).ok();
+    let mut standby = manes(&second, &ledger).args(["up", "--json"]).start();
     until("the standby", || {
         let hosts = manes(&first, &ledger).arg("hosts").json();
         (hosts.as_array()?.len() == 2).then_some(())
     });
     let work = json!({
-        "ask": [["one", { "answer": 1 }], ["one", { "answer": 2 }]],
-        "delays": [0, 6_000],
+        "ask": [["one", { "answer": 1 }], ["two", { "answer": 2 }]],
     });
     let work = work.to_string();
     manes(&first, &ledger).args(["emit", "ask", &work]).ok();
@@ -324,6 +326,8 @@ fn an_agent_that_waits_for_tasks_continues_on_the_next_leader() {
         events.ok().stdout.contains("one.done").then_some(())
     });
     leader.kill();
+    let _leads = standby.line();
+    manes(&second, &ledger).args(["resume", "two"]).ok();
     until("the flow has ended", || {
         (flow()["status"] == "done").then_some(())
     });

@@ -193,7 +193,7 @@ fn the_model_reads_what_went_wrong_with_a_read() {
             ..Reply::json(200, "[")
         },
     });
-    let desk = desk(&model, &shop, "\"shop/*\"", "timeout_s = 5");
+    let desk = desk(&model, &shop, "\"shop/*\"", "timeout_s = 60");
     for words in [
         "503 Service Unavailable later",
         "HTTP 307",
@@ -201,6 +201,10 @@ fn the_model_reads_what_went_wrong_with_a_read() {
         "binary data",
         "`timeout_s`",
     ] {
+        if words == "`timeout_s`" {
+            let manifest = std::fs::read_to_string(desk.manifest()).unwrap();
+            desk.write_manifest(&manifest.replace("timeout_s = 60", "timeout_s = 2"));
+        }
         assert!(
             call(&desk, "shop/orders_get", &json!({ "id": "7" })).contains(words),
             "{words}"

@@ -130,7 +130,7 @@ fn stems_remain_if_the_model_fails_or_hangs() {
         hangs: request.text.contains("slow"),
         ..embeddings(request)
     });
-    let desk = desk(&model, "", "timeout_s = 2");
+    let desk = desk(&model, "", "timeout_s = 60");
     run(&desk, "", &json!([])).ok();
     set(&desk, "ada/a", "Refunds of poison");
     finds_and_warns(&desk, "refund nonsense", "model failed");
@@ -139,7 +139,10 @@ fn stems_remain_if_the_model_fails_or_hangs() {
         .exits(0)
         .stdout;
     assert!(shown.contains("only by words"), "{shown}");
+    let patient = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&patient.replace("timeout_s = 60", "timeout_s = 2"));
     finds_and_warns(&desk, "refund slow", "no answer");
+    desk.write_manifest(&patient);
     finds_and_warns(&desk, "refund", "1 of the passages only by words");
 }
 

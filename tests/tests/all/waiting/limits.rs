@@ -183,7 +183,6 @@ fn a_host_that_stops_leaves_the_calls_in_queues_to_the_next_host() {
     let held = released.clone();
     let model = Mock::new(move |_| {
         held.reach(1);
-        std::thread::sleep(Duration::from_millis(300));
         Reply::say("ok")
     });
     let desk = clerk(&[&model.section("concurrency = 2")]);

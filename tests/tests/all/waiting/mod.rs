@@ -12,11 +12,11 @@ mod threads;
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, component};
 use crate::models::mock::Request;
+use manes_tests::running::WAIT_TIMEOUT;
 use serde_json::Value;
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Condvar, Mutex};
-use std::time::Duration;
 
 /// Lets the threads of a server wait until a count is reached.
 #[derive(Debug, Clone, Default)]
@@ -32,9 +32,7 @@ impl Counter {
     pub(crate) fn reach(&self, count: usize) {
         let (now, changed) = &*self.0;
         let waited =
-            changed.wait_timeout_while(now.lock().unwrap(), Duration::from_secs(90), |now| {
-                *now < count
-            });
+            changed.wait_timeout_while(now.lock().unwrap(), WAIT_TIMEOUT, |now| *now < count);
         assert!(
             !waited.unwrap().1.timed_out(),
             "the count has not reached {count}"
