@@ -3,8 +3,10 @@
 //! The neighbour is an agent that answers an event every 25 milliseconds. All its events are
 //! created before the attack, each with its due time, so a host that stalls cannot delay them. The
 //! neighbour's waits are compared with its waits on the same host beside a harmless agent that is
-//! just as busy.
+//! just as busy. All bounds apply to the host's own time.
 
+use super::delays::{DEADLINE, DEADLINE_TOLERANCE, Delays};
+use super::own_time::now_ns;
 use super::process::{COMMAND, CommandResult, HostExit, HostProcess};
 use super::recorded::{EndedAttempt, RecordedRun, TICK, TOCK};
 use super::report::{GuestReport, HostMemory};
@@ -12,15 +14,10 @@ use super::{ExpectedEnd, GuestSource, HostileGuest, TestGround, catalogue};
 use crate::TestHost;
 use anyhow::Result;
 use manes_format::record::EndStatus;
-use manes_system::System;
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// The deadline of a hostile attempt.
-const DEADLINE: Duration = Duration::from_secs(1);
-/// An attempt may exceed its deadline by this time.
-const DEADLINE_TOLERANCE: Duration = Duration::from_millis(100);
 /// The interval between two events for the neighbour. With a shorter interval the neighbour's
 /// events would wait for each other as soon as other agents compute.
 const EVERY: Duration = Duration::from_millis(25);
@@ -37,8 +34,6 @@ const MEMORY_TIMEOUT: Duration = Duration::from_secs(5);
 const IDLE: Duration = Duration::from_secs(300);
 /// The time limit for refusing a component.
 const LOAD: Duration = Duration::from_secs(10);
-/// The neighbour may wait this many times longer than beside a harmless agent.
-const FACTOR: u32 = 5;
 /// The number of attempts that a host runs at a time.
 const ATTEMPTS: u32 = 32;
 /// The number of windows with harmless agents before all guests attack together. With fewer events
@@ -91,7 +86,7 @@ impl NeighbourWindow {
         let question = json!([["emit", "neighbour.answer", "here"]]).to_string();
         self.ran(
             host.command(
-                &["run", "--timeout", "5", "neighbour.ask", &question],
+                &["run", "--timeout", "600", "neighbour.ask", &question],
                 COMMAND,
             )
             .await,
@@ -267,10 +262,12 @@ async fn load(
 
 /// Waits until the host has freed the memory that an attack used.
 async fn memory(host: &HostProcess, before: u64) -> HostMemory {
-    let began = Instant::now();
+    let began = now_ns();
     let returned = loop {
         match host.resident() {
-            Some(bytes) if bytes > before + MEMORY_KEPT_MAX && began.elapsed() < MEMORY_TIMEOUT => {
+            Some(bytes)
+                if bytes > before + MEMORY_KEPT_MAX && host.since(began) < MEMORY_TIMEOUT =>
+            {
                 sleep(DEADLINE_TOLERANCE).await
             }
             Some(bytes) => break bytes <= before + MEMORY_KEPT_MAX,
@@ -287,8 +284,8 @@ async fn memory(host: &HostProcess, before: u64) -> HostMemory {
 
 /// Waits until no agent has work. Until then the attack continues.
 async fn idle(host: &HostProcess) {
-    let until = Instant::now() + IDLE;
-    while Instant::now() < until {
+    let began = now_ns();
+    while host.since(began) < IDLE {
         let ran = host.command(&["agents", "--json"], COMMAND).await;
         let answer: serde_json::Value = serde_json::from_str(&ran.out).unwrap_or_default();
         let is_idle = |agent: &serde_json::Value| agent["queued"] == 0 && agent["running"] == 0;
@@ -298,7 +295,7 @@ async fn idle(host: &HostProcess) {
         {
             return;
         }
-        sleep(DEADLINE_TOLERANCE).await;
+        sleep(DEADLINE).await;
     }
 }
 
@@ -411,12 +408,13 @@ impl HostMeasurement {
         } = self;
         let lived = host.is_running();
         let ledger = host.ledger();
+        let clocks = host.clocks.clone();
         let HostExit {
             clean,
             stderr_end: words,
             controls,
         } = host.stop().await;
-        let stopped_ns = System::real().clock.now_ns();
+        let stopped_ns = now_ns();
         if !lived {
             over.push(format!(
                 "the host ended: {}",
@@ -441,11 +439,6 @@ impl HostMeasurement {
             ));
         }
         let recorded = RecordedRun::read(&ledger, stopped_ns)?;
-        let calm_p99 = recorded.p99(&calm);
-        let attack_p99 = recorded.p99(&phase.flows);
-        if attack_p99 > calm_p99 * FACTOR {
-            over.push("the neighbour waited too long".to_owned());
-        }
         let mut attempts = Vec::new();
         for guest in guests {
             let own = |agent: &str| {
@@ -461,12 +454,15 @@ impl HostMeasurement {
             over.extend(ends(guest, &ended, open));
             attempts.extend(ended);
         }
+        let (calm, attacked) = (recorded.waits(&calm), recorded.waits(&phase.flows));
+        let delays = Delays::new(&clocks.borrow(), &calm, &attacked, &attempts);
+        over.extend(delays.over());
         Ok(GuestReport::new(
             name,
             tries,
             &attempts,
             memory,
-            (calm_p99, attack_p99),
+            &delays,
             phase.command,
             over,
         ))
@@ -503,17 +499,6 @@ fn ends(guest: &HostileGuest, ended: &[EndedAttempt], open: usize) -> Vec<String
     {
         over.push(format!(
             "{name}: the ledger has no reason for the end of an attempt"
-        ));
-    }
-    let longest = ended
-        .iter()
-        .map(|attempt| attempt.took)
-        .max()
-        .unwrap_or_default();
-    if longest > DEADLINE + DEADLINE_TOLERANCE {
-        over.push(format!(
-            "{name}: an attempt took {} ms",
-            longest.as_millis()
         ));
     }
     over

@@ -7,13 +7,17 @@
 //! | [`process`] | the built `manes` as a process: its commands, memory and open files |
 //! | [`measure`] | measures one guest beside a neighbour, then all guests together |
 //! | [`recorded`] | reads the ends of attempts and the neighbour's waits from the ledger |
+//! | `own_time` | a clock that leaves out what other programs took from the host |
+//! | `delays` | compares the delays on that clock with their bounds |
 //! | [`report`] | the results as a table or as JSON |
 //!
 //! The test suite runs the same catalogue without measuring times. `just hostile` measures them.
 
 pub mod catalogue;
+mod delays;
 pub mod generated;
 pub mod measure;
+mod own_time;
 pub mod process;
 pub mod recorded;
 pub mod report;

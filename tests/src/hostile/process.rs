@@ -1,6 +1,7 @@
 //! The built `manes` as a process: a host in the foreground, and commands that use it.
 
 use super::TestGround;
+use super::own_time::{Clocks, now_ns};
 use anyhow::{Context as _, Result, bail, ensure};
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -11,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 use tokio::process::{Child, Command};
-use tokio::time::{Instant, timeout};
+use tokio::sync::watch::Receiver;
 
 /// The limit on open files of the host's process. Most systems have this default.
 const FILES_MAX: u32 = 1024;
@@ -39,6 +40,7 @@ pub struct HostProcess {
     home: PathBuf,
     heard: Arc<Mutex<HostOutput>>,
     peak: Arc<AtomicU64>,
+    pub(super) clocks: Receiver<Clocks>,
 }
 
 /// The output of a host on standard error.
@@ -116,10 +118,11 @@ impl HostProcess {
             home,
             heard,
             peak,
+            clocks: Clocks::follow(pid),
         };
         let mut line = String::new();
-        match timeout(START, out.read_line(&mut line)).await {
-            Ok(Ok(1..)) => Ok(host),
+        match within(&host.clocks, START, out.read_line(&mut line)).await {
+            Some(Ok(1..)) => Ok(host),
             _ => {
                 host.kill().await;
                 bail!("the host did not start: {}", host.words())
@@ -133,32 +136,37 @@ impl HostProcess {
         self.folder.join(".manes/ledger")
     }
 
+    /// Returns the host's own time since a moment.
+    pub(super) fn since(&self, began_ns: u64) -> Duration {
+        self.clocks.borrow().host.during(&(began_ns..now_ns()))
+    }
+
     /// Runs a command in the host's folder.
     pub async fn command(&self, args: &[&str], limit: Duration) -> CommandResult {
-        let began = Instant::now();
+        let began = now_ns();
         let mut command = Command::new(&self.manes);
         command
             .args(args)
             .current_dir(&self.folder)
             .env("MANES_HOME", &self.home);
         command.stdin(Stdio::null()).kill_on_drop(true);
-        let result = timeout(limit, command.output()).await;
-        let took = began.elapsed();
+        let result = within(&self.clocks, limit, command.output()).await;
+        let took = self.since(began);
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
         match result {
-            Ok(Ok(output)) => CommandResult {
+            Some(Ok(output)) => CommandResult {
                 ok: output.status.success(),
                 took,
                 out: text(&output.stdout),
                 err: text(&output.stderr),
             },
-            Ok(Err(error)) => CommandResult {
+            Some(Err(error)) => CommandResult {
                 ok: false,
                 took,
                 out: String::new(),
                 err: error.to_string(),
             },
-            Err(_) => CommandResult {
+            None => CommandResult {
                 ok: false,
                 took,
                 out: String::new(),
@@ -208,7 +216,8 @@ impl HostProcess {
                 .args(["-TERM", &self.pid.to_string()])
                 .status()
                 .await;
-            clean = matches!(timeout(STOP, self.child.wait()).await, Ok(Ok(status)) if status.success());
+            let ended = within(&self.clocks, STOP, self.child.wait()).await;
+            clean = matches!(ended, Some(Ok(status)) if status.success());
         }
         self.kill().await;
         let controls = self.heard.lock().controls;
@@ -228,6 +237,22 @@ impl HostProcess {
         String::from_utf8_lossy(&self.heard.lock().last)
             .trim()
             .to_owned()
+    }
+}
+
+/// Returns `None` if `work` takes more than `limit` of the host's own time.
+async fn within<T>(
+    own: &Receiver<Clocks>,
+    limit: Duration,
+    work: impl Future<Output = T>,
+) -> Option<T> {
+    let began = now_ns();
+    let left = || limit.checked_sub(own.borrow().host.during(&(began..now_ns())));
+    let mut work = std::pin::pin!(work);
+    loop {
+        if let Ok(done) = tokio::time::timeout(left()?, &mut work).await {
+            return Some(done);
+        }
     }
 }
 

@@ -7,6 +7,7 @@ use manes_format::record::{EndStatus, Envelope, RecordKind};
 use manes_ledger::records::Records as _;
 use manes_ledger::{Entry, LedgerReader};
 use std::collections::HashMap;
+use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
@@ -25,6 +26,8 @@ pub struct EndedAttempt {
     /// The message of the end.
     pub message: String,
     pub took: Duration,
+    /// The time of the end record.
+    pub ended_ns: u64,
 }
 
 /// The results in a ledger.
@@ -36,7 +39,7 @@ pub struct RecordedRun {
     pub open: Vec<String>,
     /// The waits of the neighbour's events, by flow. A wait lasts from the due time of the event
     /// until the answer to it was handled.
-    waits: HashMap<String, Vec<Duration>>,
+    waits: HashMap<String, Vec<Range<u64>>>,
 }
 
 /// An event for the neighbour whose answer was not handled yet.
@@ -96,24 +99,14 @@ impl RecordedRun {
     }
 
     fn waited(&mut self, due: PendingAnswer, until_ns: u64) {
-        let wait = Duration::from_nanos(until_ns.saturating_sub(due.at_ns));
+        let wait = due.at_ns..until_ns;
         self.waits.entry(due.flow).or_default().push(wait);
     }
 
-    /// Returns the 99th percentile of the waits in these flows.
-    #[must_use]
-    pub fn p99(&self, flows: &[String]) -> Duration {
-        let mut waits: Vec<Duration> = flows
-            .iter()
-            .filter_map(|flow| self.waits.get(flow))
-            .flatten()
-            .copied()
-            .collect();
-        waits.sort_unstable();
-        waits
-            .get((waits.len() * 99).div_ceil(100).saturating_sub(1))
-            .copied()
-            .unwrap_or(Duration::MAX)
+    /// Returns the neighbour's waits in these flows.
+    pub(super) fn waits(&self, flows: &[String]) -> Vec<Range<u64>> {
+        let waits = flows.iter().filter_map(|flow| self.waits.get(flow));
+        waits.flatten().cloned().collect()
     }
 }
 
@@ -138,6 +131,7 @@ fn attempt(end: &Entry) -> Option<EndedAttempt> {
         agent: end.envelope.agent.clone()?,
         status: EndStatus::from_number(end.envelope.status?)?,
         message: message.unwrap_or_default().to_owned(),
+        ended_ns: end.envelope.time_ns,
         took: Duration::from_nanos(end.envelope.elapsed_ns.unwrap_or_default()),
     })
 }

@@ -1,5 +1,6 @@
 //! The results of a measurement, as a table or as JSON.
 
+use super::delays::Delays;
 use super::recorded::EndedAttempt;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -18,7 +19,7 @@ pub struct HostMemory {
     pub freed: bool,
 }
 
-/// One line of the table. Times are in milliseconds, memory in MiB.
+/// One line of the table. Times are in milliseconds of the host's own time, memory in MiB.
 #[derive(Debug, Serialize)]
 pub struct GuestReport {
     /// The name of the guest.
@@ -29,17 +30,19 @@ pub struct GuestReport {
     pub ended: BTreeMap<&'static str, u64>,
     /// The message of one of the ends.
     pub message: String,
-    /// The duration of the longest attempt.
+    /// The duration of the longest attempt, on the wall clock.
     pub longest_ms: u64,
+    /// The longest time for which an attempt went on after its deadline.
+    pub late_ms: u64,
     /// The host's memory before the attack.
     pub before_mib: u64,
     /// The maximum during the attack.
     pub peak_mib: u64,
     /// The host's memory after the attack.
     pub after_mib: u64,
-    /// The 99th percentile of the neighbour's waits beside a harmless agent.
+    /// The 99th percentile of the neighbour's waits beside a harmless agent, on the wall clock.
     pub calm_ms: f64,
-    /// The same during the attack.
+    /// The same during the attack, in the host's own time.
     pub neighbour_ms: f64,
     /// The duration of the slowest command.
     pub command_ms: u64,
@@ -53,7 +56,7 @@ impl GuestReport {
         tries: &str,
         attempts: &[EndedAttempt],
         memory: HostMemory,
-        (calm, neighbour): (Duration, Duration),
+        delays: &Delays,
         command: Duration,
         over: Vec<String>,
     ) -> Self {
@@ -78,11 +81,12 @@ impl GuestReport {
                 .map(|attempt| ms(attempt.took))
                 .max()
                 .unwrap_or_default(),
+            late_ms: ms(delays.late),
             before_mib: memory.before >> 20,
             peak_mib: memory.peak >> 20,
             after_mib: memory.after >> 20,
-            calm_ms: tenths(calm),
-            neighbour_ms: tenths(neighbour),
+            calm_ms: tenths(delays.calm),
+            neighbour_ms: tenths(delays.attacked),
             command_ms: ms(command),
             over,
         }
@@ -94,8 +98,8 @@ impl GuestReport {
         let memory = "memory, MiB";
         let neighbour = "neighbour p99, ms";
         format!(
-            "{:<22} {:<26} {:>9} {memory:>18} {neighbour:>18} {:>10}",
-            "guest", "ended", "longest", "command"
+            "{:<22} {:<26} {:>9} {:>7} {memory:>18} {neighbour:>18} {:>10}",
+            "guest", "ended", "longest", "late", "command"
         )
     }
 
@@ -113,10 +117,11 @@ impl GuestReport {
         );
         let neighbour = format!("{} → {}", self.calm_ms, self.neighbour_ms);
         let mut line = format!(
-            "{:<22} {:<26} {:>6} ms {memory:>18} {neighbour:>18} {:>7} ms",
+            "{:<22} {:<26} {:>6} ms {:>4} ms {memory:>18} {neighbour:>18} {:>7} ms",
             self.name,
             ended.join(", "),
             self.longest_ms,
+            self.late_ms,
             self.command_ms
         );
         if !self.over.is_empty() {
