@@ -34,7 +34,8 @@ build:
     cargo build --release {{workspace}}
 
 # Run all tests: unit, property, integration and second-verifier tests.
-test: test-guests test-verifier t
+test: build-tests
+    python3 tests/run.py --all
 
 # Run the tests of the host whose names contain a word: `./justw t routing::backlog`.
 [positional-arguments]
