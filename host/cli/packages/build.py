@@ -76,6 +76,11 @@ class Processor:
         return f"{self.rust}-unknown-linux-musl" if self.system == "linux" else macos.TARGET
 
     @property
+    def folder(self) -> Path:
+        """Where cargo puts its programs."""
+        return ROOT / "target" / self.target / "dist"
+
+    @property
     def image(self):
         return self.debian
 
@@ -112,12 +117,12 @@ def install_tools() -> None:
         subprocess.run([TOOLS / "bin/pip", "install", "--quiet", *packages], check=True)
 
 
-def compile_programs(processor: Processor) -> dict[str, bytes]:
+def compile_programs(processor: Processor, digests: str) -> dict[str, bytes]:
     """Compiles the programs for a processor. Zig links them, because it has the C library of every target."""
     subprocess.run(["rustup", "target", "add", processor.target], check=True)
     registry = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo")) / "registry/src"
     environment = os.environ | {
-        **interpreters.variables(INTERPRETERS),
+        interpreters.DIGESTS: digests,
         "PATH": f"{TOOLS / 'bin'}:{os.environ['PATH']}",
         # Messages do not have the paths of this machine.
         "RUSTFLAGS": f"--remap-path-prefix={ROOT}=manes --remap-path-prefix={registry}=crates",
@@ -130,8 +135,7 @@ def compile_programs(processor: Processor) -> dict[str, bytes]:
     command = ["cargo", "zigbuild", "--locked", "--profile", "dist", "--target", processor.target]
     packages = [argument for program in PROGRAMS for argument in ("--package", program)]
     subprocess.run([*command, *packages], cwd=ROOT, env=environment, check=True)
-    folder = ROOT / "target" / processor.target / "dist"
-    return {program: (folder / program).read_bytes() for program in PROGRAMS}
+    return {program: (processor.folder / program).read_bytes() for program in PROGRAMS}
 
 
 def tar(entries, start=""):
@@ -226,14 +230,20 @@ def compile_extensions() -> list[File]:
     return [File(path, content) for path, content in files.items()]
 
 
-def compile_interpreters(processor: Processor) -> None:
-    """A host loads only code for its exact target, so a first build of the packaged program has to compile it."""
+def compile_with_interpreters(processor: Processor) -> dict[str, bytes]:
+    """A host loads only code for its exact target, so the packaged program has to compile the interpreters."""
     [zig] = TOOLS.glob("lib/*/site-packages/ziglang")
-    manes = TOOLS / "manes"
-    manes.write_bytes(compile_programs(processor)["manes"])
-    manes.chmod(0o755)
-    interpreters.build(manes, extensions.pinned(), ROOT / "target/languages", zig, INTERPRETERS)
-    manes.unlink()
+    programs = compile_programs(processor, interpreters.PLACEHOLDER)
+    interpreters.build(processor.folder / "manes", extensions.pinned(), ROOT / "target/languages", zig, INTERPRETERS)
+    return programs | {"manes": interpreters.with_digests(programs["manes"], INTERPRETERS)}
+
+
+def local_program(native: Processor | None) -> Path:
+    """A `manes` that runs on this machine."""
+    if native:
+        return native.folder / "manes"
+    subprocess.run(["cargo", "build", "--workspace", "--locked", "--bin", "manes"], cwd=ROOT, check=True)
+    return ROOT / "target/debug/manes"
 
 
 def write_wheel(name: str, tags: list[str], files: list[File]) -> None:
@@ -406,17 +416,16 @@ def main(names):
     chosen = [processor for processor in PROCESSORS if not names or processor.name in names]
     install_tools()
     libraries = compile_extensions()
-    for processor in chosen:
-        if (processor.system, processor.rust) == (sys.platform, os.uname().machine):
-            compile_interpreters(processor)
+    native = next((each for each in chosen if (each.system, each.rust) == (sys.platform, os.uname().machine)), None)
+    compiled = {native: compile_with_interpreters(native)} if native else {}
     libraries += [File(path, content) for path, content in interpreters.files(INTERPRETERS).items()]
-    # The programs contain the digests of the interpreters.
-    compiled = {processor: compile_programs(processor) for processor in chosen}
+    digests = interpreters.digests(INTERPRETERS)
+    compiled |= {processor: compile_programs(processor, digests) for processor in chosen if processor != native}
     DIST.mkdir(parents=True, exist_ok=True)
     if compiled:
         for old in DIST.iterdir():
             old.unlink()
-        shared = completions(ROOT / "target/release/manes")
+        shared = completions(local_program(native))
         for processor, programs in compiled.items():
             archive(processor, programs, shared)
             wheel(processor, programs)
