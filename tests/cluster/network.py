@@ -4,7 +4,7 @@ import asyncio
 import json
 import random
 import socket
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from typing import Any
 
@@ -108,7 +108,7 @@ def encoded(port: int, path: str, body: Any = None, **headers: str) -> bytes:
     return f"{method} {path} HTTP/1.1\r\n{lines}\r\n{data}".encode()
 
 
-async def request(port: int, path: str, body: Any = None, **headers: str) -> AsyncIterator[bytes]:
+async def request(port: int, path: str, body: Any = None, **headers: str) -> AsyncGenerator[bytes, None]:
     """Sends a request on a new connection, and yields the answer as it arrives."""
     reader, writer = await asyncio.open_connection(LOOPBACK, port)
     try:
