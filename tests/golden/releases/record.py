@@ -102,7 +102,7 @@ def main():
     version = subprocess.check_output([program, "--version"], text=True).split()[1]
     with tempfile.TemporaryDirectory() as folder:
         record(program, components, folder, has_teams=version != "0.1.0", has_users=version not in ("0.1.0", "0.2.0"))
-        shutil.copytree(folder, HERE / version, ignore=shutil.ignore_patterns("cache", "control", ".manes"))
+        shutil.copytree(folder, HERE / version, ignore=shutil.ignore_patterns("cache*", "control", ".manes"))
 
 
 if __name__ == "__main__":

@@ -106,12 +106,13 @@ def with_clock(clock: str) -> dict[str, str]:
 
 
 @contextmanager
-def host(program: Path, clock: str) -> Iterator[None]:
-    """Runs a host whose clock starts at this time."""
-    with subprocess.Popen([program, "--json", "up"], stdout=subprocess.PIPE, env=with_clock(clock)) as process:
+def host(program: Path, clock: str | None, *options: str) -> Iterator[str]:
+    """Runs a host whose clock starts at this time, and returns its control socket."""
+    environment = with_clock(clock) if clock else None
+    with subprocess.Popen([program, "--json", "up", *options], stdout=subprocess.PIPE, env=environment) as process:
         try:
-            assert process.stdout is not None and "control" in json.loads(process.stdout.readline())
-            yield
+            assert process.stdout is not None
+            yield json.loads(process.stdout.readline())["control"]
         finally:
             process.terminate()
 
@@ -178,7 +179,7 @@ def main() -> None:
                 Path("flow.manes").unlink()
             else:
                 record(program, components)
-            left_out = shutil.ignore_patterns("cache", "control", ".manes")
+            left_out = shutil.ignore_patterns("cache*", "control", ".manes")
             shutil.copytree(folder, HERE / f"{version}-{kind}", ignore=left_out)
 
 
