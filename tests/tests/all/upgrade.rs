@@ -2,9 +2,10 @@
 //!
 //! Method: each release has left a project in `tests/golden/releases`, with its components, keys and derived files. Its
 //! host was killed during an attempt. The built binary continues a copy of this project. [`waiting`] does the same
-//! for work that waits, [`deployed`] for versions and threads, and [`programs`] builds the programs that were written for the SDKs of a release.
+//! for work that waits, [`deployed`] for versions and threads, [`features`] for the records of single features, and [`programs`] builds the programs that were written for the SDKs of a release.
 
 mod deployed;
+mod features;
 mod programs;
 mod waiting;
 
@@ -17,7 +18,7 @@ use manes_format::segment::Frames;
 use serde_json::Value;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The copy of a golden project.
 struct Release {
@@ -32,6 +33,14 @@ struct Release {
 
 fn golden(name: &str) -> PathBuf {
     repository().join("tests/golden/releases").join(name)
+}
+
+/// Gives a project the virtual environment in which its native programs run.
+fn create_environment(project: &Path) {
+    Cmd::program("python3")
+        .args(["-m", "venv", "--without-pip"])
+        .arg(project.join(".venv"))
+        .ok();
 }
 
 impl Release {
@@ -193,6 +202,11 @@ fn a_ledger_of_0_4_continues_with_its_users() {
     continues("0.4.0", has_its_users);
 }
 
+#[test]
+fn a_ledger_of_0_5_continues_with_its_users() {
+    continues("0.5.0", has_its_users);
+}
+
 fn answers_as_in(version: &str) {
     Cmd::program("python3")
         .arg(golden("behaviour.py"))
@@ -210,6 +224,11 @@ fn commands_and_routes_answer_as_in_0_3() {
 #[test]
 fn commands_and_routes_answer_as_in_0_4() {
     answers_as_in("0.4.0");
+}
+
+#[test]
+fn commands_and_routes_answer_as_in_0_5() {
+    answers_as_in("0.5.0");
 }
 
 #[test]

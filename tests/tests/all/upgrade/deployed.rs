@@ -8,8 +8,17 @@ use std::fs;
 
 #[test]
 fn versions_threads_and_used_values_of_0_4_continue() {
+    continues("0.4.0-deployed");
+}
+
+#[test]
+fn versions_threads_and_used_values_of_0_5_continue() {
+    continues("0.5.0-deployed");
+}
+
+fn continues(name: &str) {
     for keeps_derived_files in [true, false] {
-        let release = Release::copy("0.4.0-deployed");
+        let release = Release::copy(name);
         if !keeps_derived_files {
             fs::remove_dir_all(release.desk.home().join("derived")).expect("removed");
         }
@@ -46,9 +55,10 @@ fn versions_threads_and_used_values_of_0_4_continue() {
 }
 
 #[test]
-fn a_retried_flow_that_0_4_has_exported_verifies_and_replays() {
-    let release = Release::copy("0.4.0-deployed");
-    let file = release.desk.folder().join("flow.manes");
-    Cmd::program(binary("manes-verify")).arg(&file).ok();
-    Cmd::bare(&release.desk).arg("replay").arg(&file).ok();
+fn a_retried_flow_that_a_release_has_exported_verifies_and_replays() {
+    for release in ["0.4.0-deployed", "0.5.0-deployed"].map(Release::copy) {
+        let file = release.desk.folder().join("flow.manes");
+        Cmd::program(binary("manes-verify")).arg(&file).ok();
+        Cmd::bare(&release.desk).arg("replay").arg(&file).ok();
+    }
 }

@@ -1,8 +1,9 @@
 //! Programs that were written for the SDKs of a release, and have not been changed since.
 
-use super::golden;
+use super::{create_environment, golden};
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, Up, copy};
+use crate::cli::system::with_bubblewrap;
 use crate::languages::tools;
 use crate::models::retries::no_language_decides_again;
 use serde_json::Value;
@@ -93,5 +94,27 @@ fn the_programs_for_0_4_build_and_run() {
             serde_json::json!(["Ada", "Bo"]),
             "{program}"
         );
+    }
+}
+
+#[test]
+fn the_programs_for_0_5_build_and_run() {
+    let desk = Desk::new("");
+    if with_bubblewrap().is_none() || !tools::install(&desk) {
+        return;
+    }
+    create_environment(&desk.folder().join("programs"));
+    let agents = ["native-python", "native-javascript", "javascript"];
+    let options = ["--user", "ada", "--thread", "chat-1"];
+    let project = build_and_run(&desk, "0.5.0-programs", &agents, &options);
+    for agent in agents {
+        let run = |name| {
+            Cmd::bare(&desk)
+                .inside(&project)
+                .args(["run", agent, name, "--thread", agent])
+                .ok()
+        };
+        run("Ada");
+        assert_eq!(run("Bo").json()["earlier"], 2, "{agent}");
     }
 }

@@ -174,3 +174,11 @@ fn waiting_work_of_0_4_continues_in_a_folder_and_on_a_server() {
         continues(&release, &release.checkpoint(), ANY_ENGINE);
     }
 }
+
+#[test]
+fn waiting_work_of_0_5_continues_in_a_folder_and_on_a_server() {
+    for name in ["0.5.0-waiting", "0.5.0-shared"] {
+        let release = Release::copy(name);
+        continues(&release, &release.checkpoint(), ANY_ENGINE);
+    }
+}

@@ -1,0 +1,131 @@
+//! What single features have stored: edited chats, a prepared top level, a native program, a workspace, and partitions.
+//!
+//! `tests/golden/releases/record_features.py` describes the projects.
+
+use super::{Release, create_environment};
+use crate::cli::cmd::Cmd;
+use crate::cli::desk::Up;
+use crate::cli::system::with_bubblewrap;
+use std::fs;
+
+impl Release {
+    /// The bodies of the records of a flow.
+    fn bodies(&self, flow: &str) -> String {
+        self.manes(&["log", "--flow", flow, "--bodies", "--json"])
+            .ok()
+            .stdout
+    }
+
+    /// Runs a turn in a thread, and returns the bodies of its records.
+    fn turn(&self, role: &str, text: &str, user: &str, thread: &str) -> String {
+        let ran = self
+            .manes(&["run", role, text, "--user", user, "--thread", thread])
+            .json();
+        self.bodies(ran["flow"].as_str().expect("a flow"))
+    }
+
+    fn approve(&self) -> Cmd {
+        let questions = self.manes(&["answer"]).json();
+        self.manes(&["answer", questions[0]["id"].as_str().expect("an id"), "yes"])
+    }
+}
+
+#[track_caller]
+fn assert_has(text: impl ToString, part: &str) {
+    let text = text.to_string();
+    assert!(text.contains(part), "{part} is missing in {text}");
+}
+
+#[test]
+fn edited_chats_a_form_and_served_requests_of_0_5_continue() {
+    let release = Release::copy("0.5.0-chats");
+    let checkpoint = release.checkpoint();
+    let up = release.desk.up();
+    release.manes(&["resume", "clerk"]).ok();
+    for flow in ["served", "skill", "attached", "removed", "removing"] {
+        release.finish(flow);
+    }
+    release.manes(&["replay", release.id("trapped")]).ok();
+    assert_has(&release.flow("trapped")["activations"][0]["stack"], "route");
+    for thread in ["removed", "removing", "undone"] {
+        let seen = release.turn("clerk", "Next", "ada", thread);
+        assert!(
+            seen.contains("Bergen") && !seen.contains("Oslo"),
+            "{thread}: {seen}"
+        );
+    }
+    assert_has(release.bodies(release.id("attached")), "teapot");
+    assert_has(release.turn("clerk", "Next", "ada", "attached"), "a.csv");
+
+    release.approve().args(["--values", r#"{"seats":2}"#]).ok();
+    release.finish("form");
+    assert_has(
+        release.turn("clerk", "Book again", "bob", "inn"),
+        "only once per note",
+    );
+    let booked = fs::read_to_string(release.desk.folder().join("log"));
+    assert_eq!(booked.expect("the inn's log"), "begin accept ");
+    assert_eq!(up.terminate().code, Some(0));
+    release.verify(&checkpoint);
+}
+
+#[test]
+fn a_prepared_program_of_0_5_continues_with_its_recorded_variables() {
+    let release = Release::copy("0.5.0-prepared");
+    let checkpoint = release.checkpoint();
+    let deployments = release.manes(&["log", "--kind", "deployment", "--bodies", "--json"]);
+    assert_has(deployments.ok().stdout, r#""prepares":true"#);
+    release.finish("paid");
+    release.approve().env("CURRENCY", "euros").ok();
+    assert_has(release.finish("approval"), "A2 is paid in crowns");
+    release.verify(&checkpoint);
+}
+
+#[test]
+fn a_native_program_and_a_workspace_of_0_5_continue() {
+    let release = Release::copy("0.5.0-cells");
+    let checkpoint = release.checkpoint();
+    for flow in ["paid", "ada"] {
+        release.finish(flow);
+    }
+    let patch = release
+        .manes(&["workspace", "diff", release.id("ada")])
+        .ok()
+        .stdout;
+    for line in ["+changed", "-obsolete", "+../notes"] {
+        assert_has(&patch, line);
+    }
+    if with_bubblewrap().is_some() {
+        create_environment(release.desk.folder());
+        release.approve().ok();
+        assert_has(release.finish("approval"), "A2 is paid in crowns");
+        assert_has(
+            release.turn("coder", "Look", "ada", "bug"),
+            "docs large notes first changed 140000",
+        );
+        assert_has(release.turn("coder", "Look", "bob", "bug"), "notes old");
+    }
+    release.verify(&checkpoint);
+}
+
+#[test]
+fn partitions_of_0_5_continue_from_the_server_alone() {
+    let mut release = Release::copy("0.5.0-partitions");
+    let hosts = ["0", "1"].map(|number| Up::ready(release.manes(&["up", "--partition", number])));
+    // Eve belongs to partition 0. The records of Ada are in the compressed archive of partition 1.
+    for user in ["eve", "ada"] {
+        release.finish(user);
+        assert_has(
+            release.turn("clerk", "Next", user, "chat"),
+            &format!("I am {user}."),
+        );
+    }
+    assert!(!release.flow("bob").to_string().contains("I am bob."));
+    assert_has(release.manes(&["token", "list"]).json(), "shop");
+    release.manes(&["verify"]).ok();
+    for (host, copy) in hosts.into_iter().zip(["orders", "orders~1"]) {
+        assert_eq!(host.terminate().code, Some(0));
+        release.ledger.set_file_name(copy);
+        release.verify(&release.checkpoint());
+    }
+}
