@@ -55,6 +55,7 @@ mod options;
 mod pace;
 mod packing;
 mod positions;
+mod preallocated;
 mod ranges;
 mod reader;
 pub mod records;

@@ -17,6 +17,7 @@ use crate::files::LedgerFiles;
 use crate::index::{BlockLocation, ScannedBlock};
 use crate::open_segment::HEAD_BYTES;
 use crate::packing::unpack;
+use crate::preallocated::read_written;
 use manes_format::block::{Block, BlockHeader, FORMAT, SUITE};
 use manes_format::cbor::{CborError, CborReader, CborWriter};
 use manes_format::ids::{Digest, LedgerId, PublicKey};
@@ -174,7 +175,7 @@ impl LedgerScan {
             .disk
             .open(&path, OpenMode::Read)
             .map_err(OpenError::io(&path))?;
-        let mut bytes = read_from(file.as_ref(), self.at).map_err(OpenError::io(&path))?;
+        let mut bytes = read_written(file.as_ref(), self.at).map_err(OpenError::io(&path))?;
         let length = file.length().map_err(OpenError::io(&path))?;
         // A full segment that ends exactly here may have been longer, before bodies were erased.
         let is_shorter = length < self.at || (length == self.at && !is_last);
