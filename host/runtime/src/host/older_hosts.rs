@@ -1,10 +1,11 @@
 //! Holds back what a host of version 0.4.0 would misread, as long as one could take over.
 //!
-//! Such a host leaves out an agent whose rules it cannot decode, and forgets the turns after a removed one.
+//! Such a host leaves out an agent whose rules it cannot decode, stops at an unknown key, and forgets the turns after a removed one.
 
 use super::{Host, HostError};
 use crate::manifest::Manifest;
 use manes_policy::grants::{CapabilityGrant, Grants};
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -33,11 +34,11 @@ impl Host {
             .map_err(HostError::Unavailable)
     }
 
-    /// Refuses the first manifest that a running host could not continue. Later ones need not wait for the hosts' answers.
+    /// Refuses a manifest that adds what a running host could not continue. Others need not wait for the hosts' answers.
     pub(super) async fn check_older_hosts(&self, manifest: &Manifest) -> Result<(), HostError> {
         if self.others.get().is_some()
-            && let Some(feature) = new_feature(manifest)
-            && new_feature(&self.manifest()).is_none()
+            && let Some(feature) =
+                (&new_features(manifest) - &new_features(&self.manifest())).pop_first()
             && let Some(host) = self.older_host().await?
         {
             return Err(HostError::Native(format!(
@@ -48,13 +49,39 @@ impl Host {
     }
 }
 
-fn new_feature(manifest: &Manifest) -> Option<&'static str> {
+fn new_features(manifest: &Manifest) -> BTreeSet<&'static str> {
+    let (models, servers) = (|| manifest.model.values(), || manifest.mcp.values());
     let agents = || manifest.agent.values();
     let sections = [
         ("`native`", agents().any(|agent| agent.native.is_some())),
         ("`serve`", agents().any(|agent| agent.serve)),
         ("`skills`", manifest.roles_with_skills().next().is_some()),
         ("a workspace", !manifest.workspace.is_empty()),
+        ("`strict_rules`", manifest.strict_rules),
+        ("`auth`", models().any(|model| model.auth.is_some())),
+        ("`profile`", models().any(|model| model.profile.is_some())),
+        ("`project`", models().any(|model| model.project.is_some())),
+        ("`region`", models().any(|model| model.region.is_some())),
+        ("`ask`", servers().any(|server| server.ask.is_some())),
+        (
+            "`asks_first`",
+            servers().any(|server| !server.asks_first.is_empty()),
+        ),
+        ("`legacy`", servers().any(|server| server.legacy)),
+        (
+            "`query`",
+            manifest
+                .secret
+                .values()
+                .any(|secret| secret.query.is_some()),
+        ),
+        (
+            "`claims`",
+            manifest
+                .sign_in
+                .values()
+                .any(|issuer| !issuer.claims.is_empty()),
+        ),
     ];
     let of_capabilities = manifest
         .capability
@@ -63,10 +90,12 @@ fn new_feature(manifest: &Manifest) -> Option<&'static str> {
     let grants = agents()
         .map(|agent| manifest.agent_grants(agent))
         .chain(of_capabilities);
-    let mut features = sections
+    let features = sections
         .into_iter()
         .chain(grants.flat_map(|grants| new_rules(&grants)));
-    features.find_map(|(name, is_used)| is_used.then_some(name))
+    features
+        .filter_map(|(name, is_used)| is_used.then_some(name))
+        .collect()
 }
 
 fn new_rules(grants: &Grants) -> [(&'static str, bool); 3] {
