@@ -606,7 +606,8 @@ fn a_timeout_reports_running_attempts_and_retries() {
     Cmd::manes(&desk)
         .args(["emit", "a.do", &failing, "--id", "retrying"])
         .ok();
-    let request = gate.accept().expect("a request");
+    gate.set_nonblocking(true).expect("a socket");
+    let request = until("the request", || gate.accept().ok());
     Cmd::manes(&desk).args(["pause", "a"]).ok();
     drop((gate, request));
     let retrying = unfinished(
