@@ -8,7 +8,7 @@ programs := "--bin manes --bin manes-verify"
 # The linters check only files that this commit does not have.
 lint_since := "c28574e"
 # The commit of the last release, from which `soak` upgrades.
-released := "e17d043a"
+released := "b185fa6a"
 wasm := "wasm32-wasip2"
 
 # List the tasks.
@@ -16,9 +16,8 @@ default:
     @"{{just_executable()}}" --list --unsorted
 
 # An agent with a tricked model pays a bill, and the host is killed in between.
-demo: dev setup
-    cd guests && cargo build --release --locked --target {{wasm}} --package desk --package files --package bank
-    python3 examples/desk/demo.py
+demo:
+    examples/desk/demo.sh
 
 # Load a capability into a running host, replace it under load, and replay. NATS_URL puts the ledger on NATS.
 hot-load: dev
@@ -33,9 +32,13 @@ dev:
 build:
     cargo build --release {{workspace}}
 
-# Run all tests: unit, property, integration and second-verifier tests.
+# Run the unit, property, integration and second-verifier tests, except those of tests/long.toml.
 test: build-tests
-    python3 tests/run.py --all
+    MANES_TEST_PART=short python3 tests/run.py --all
+
+# Run the tests of tests/long.toml.
+test-long: build-tests
+    MANES_TEST_PART=long python3 tests/run.py
 
 # Run the tests of the host whose names contain a word: `./justw t routing::backlog`.
 [positional-arguments]
@@ -69,7 +72,7 @@ partitions: dev
 
 # Write the packages of a release into target/packages: `./justw dist`, or `./justw dist x86_64 macos`.
 [positional-arguments]
-dist *ARGS: build
+dist *ARGS:
     python3 host/cli/packages/build.py "$@"
 
 # This needs root on Debian, with mmdebstrap, systemd-container, podman and runc. arm64 also needs a static QEMU 10.

@@ -7,8 +7,8 @@ otherwise. Neither runner lets a running test skip itself. So such a test passes
 in a file. The last line of this script has the corrected totals.
 `--all` adds the unit tests of the guests and of the second verifier.
 
-With nextest, MANES_TEST_PART selects a part: `short`, or some of the tests that take minutes, as a share such as
-`2/4` or a filter such as `binary(sim)`.
+MANES_TEST_PART selects a part: `short`, or the `long` tests of long.toml. With nextest, it can also select some of the
+long tests, as a share such as `2/4` or a filter such as `binary(sim)`.
 """
 
 import contextlib
@@ -19,6 +19,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import tomllib
 import unittest
 from collections import defaultdict
 from dataclasses import dataclass, field
@@ -44,14 +45,39 @@ class Totals:
     ignored: list[tuple[str, str]] = field(default_factory=list)
 
 
+def listed(target: str) -> list[str]:
+    command = ["cargo", "test", *WORKSPACE, "--quiet", "--test", target, "--", "--list"]
+    return re.findall(r"(?m)^(\S+): test$", subprocess.check_output(command, text=True))
+
+
+def long_tests() -> list[str]:
+    names = listed("all") + [f"sim::{name}" for name in listed("sim")]
+
+    def matching(pattern: str) -> list[str]:
+        return [name for name in names if re.search(pattern, name)] or sys.exit(f"long.toml: {pattern} matches no test")
+
+    groups = tomllib.loads((ROOT / "tests/long.toml").read_text()).values()
+    quick = {name for group in groups for pattern in group["quick"] for name in matching(pattern)}
+    long = {name for group in groups for name in matching(group["long"])} - quick
+    return sorted(name.removeprefix("sim::") for name in long)
+
+
+def in_part(totals: Totals, filters: list[str]) -> list[str]:
+    """The arguments with which both runners select those tests of the part that the filters match."""
+    if not PART:
+        return filters
+    long = [name for name in long_tests() if not filters or any(word in name for word in filters)]
+    if PART != "short":
+        return ["--exact", *long] if long else sys.exit("the filters match no long test")
+    totals.ignored += [(name, "long tests, which `./justw test-long` runs") for name in long]
+    return [*(filters or ["--exact"]), *(word for name in long for word in ("--skip", name))]
+
+
 def selection(part: str) -> list[str]:
-    """The options of nextest for a part. The long tests are those that its settings start first."""
-    [long] = re.findall(r"filter = '(.*)'\npriority", (ROOT / ".config/nextest.toml").read_text())
-    if part == "short":
-        return ["--filterset", f"not ({long})"]
+    """The options with which nextest selects some of the long tests."""
     if "(" in part:
-        return ["--filterset", f"({long}) and ({part})"]
-    return ["--filterset", long, "--partition", f"hash:{part}"] if part else []
+        return ["--filterset", part]
+    return ["--partition", f"hash:{part}"] if "/" in part else []
 
 
 def nextest(totals: Totals, filters: list[str]) -> None:
@@ -136,10 +162,10 @@ def main() -> None:
             cargo_test(totals, [], [], ROOT / "guests")
             python_test(totals, ROOT / "tests/verifier")
         if shutil.which("cargo-nextest"):
-            nextest(totals, filters)
+            nextest(totals, in_part(totals, filters))
         else:
             print("cargo-nextest is not installed, so the tests run more slowly and without time limits.", flush=True)
-            cargo_test(totals, ["--tests"], filters)
+            cargo_test(totals, ["--tests"], in_part(totals, filters))
         if not filters and PART in ("", "short"):
             cargo_test(totals, ["--doc"], [])
         print(summary(totals, notes.read()))

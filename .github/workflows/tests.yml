@@ -45,8 +45,6 @@ jobs:
   macos:
     runs-on: macos-15
     timeout-minutes: 120
-    env:
-      MANES_TEST_PART: short
     steps:
       - uses: actions/checkout@v5
         with:
