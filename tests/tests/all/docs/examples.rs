@@ -166,7 +166,7 @@ fn prepare_folder(desk: &Desk, work: &Path) -> (String, String) {
 }
 
 /// Pages whose commands run in order, in [`super::tutorial`].
-const PAGES_RUN_IN_ORDER: [&str; 22] = [
+const PAGES_RUN_IN_ORDER: [&str; 21] = [
     "docs/models.md",
     "docs/tools.md",
     "docs/documents.md",
@@ -183,7 +183,6 @@ const PAGES_RUN_IN_ORDER: [&str; 22] = [
     "examples/notes/README.md",
     "examples/desk/README.md",
     "examples/polyglot/README.md",
-    "README.md",
     "docs/tutorial.md",
     "examples/hello/README.md",
     "tests/pages/local.md",

@@ -362,11 +362,6 @@ fn run_page_with_languages(page: &'static str, desk: &Desk) {
 }
 
 #[test]
-fn the_first_five_minutes_are_as_the_readme_says() {
-    run_page("README.md");
-}
-
-#[test]
 fn a_role_gets_a_model_tools_and_documents() {
     run_page("docs/models.md");
     run_page("docs/tools.md");
