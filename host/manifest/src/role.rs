@@ -63,6 +63,9 @@ pub struct RoleSection {
     #[serde(default = "default_history")]
     #[schemars(range(max = HISTORY_KIB_MAX))]
     pub history_kib: u32,
+    /// True if a full history gives up two thirds of its room at once, so that providers can [cache a long thread](models.md#long-threads).
+    #[serde(default)]
+    pub history_steps: bool,
     /// The number of times that the model may answer in one turn: once for each round of tool calls, and once at the end. The default of 50 is also the minimum.
     #[schemars(range(min = 50), extend("examples" = [500]))]
     pub answers_max: Option<u32>,
@@ -136,6 +139,10 @@ impl RoleSection {
         }
         if self.history_kib > 0 {
             config.push(("history", (self.history_kib << 10).to_string()));
+            config.extend(
+                self.history_steps
+                    .then(|| ("history-steps", "true".to_owned())),
+            );
             memory.push(format!("thread/roles/{name}/*"));
         }
         let mut tools = self.tools.clone();

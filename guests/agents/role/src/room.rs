@@ -1,9 +1,10 @@
 //! Fits turns into the room of a history. While they are too large, the part with the highest product of size and age gives way.
 //!
-//! A provider's cache holds the beginning of a conversation, and is lost from the first change on. So turns stay as they are until
+//! A provider's cache holds the beginning of a conversation, and is lost from the first change on. So with `history_steps`, turns stay as they are until
 //! the room is full, and then they give up most of it at once.
 
 use crate::turn::{Call, Turn};
+use manes_sdk::context;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 /// After a step, the history takes one of so many parts of its room.
@@ -28,10 +29,44 @@ const GAP: &str = " [… a part is left out here for lack of room …] ";
 const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
 
 /// Shortens and removes turns until they fit. Returns the number of the oldest ones that it has removed.
-///
-/// The result is the same as if the turns had come one by one, so a client that sends all of them each time gets the same steps.
 pub(crate) fn fit(turns: &mut Vec<Turn>, room: usize) -> usize {
-    let (count, mut taken) = (turns.len(), 0);
+    let count = turns.len();
+    if size(turns) > room && takes_steps() {
+        fit_in_steps(turns, room);
+    } else {
+        fit_closely(turns, room);
+    }
+    for turn in &mut *turns {
+        while serde_json::to_string(turn).is_ok_and(|json| json.len() > ENTRY_BYTES_MAX) {
+            shrink(turn, false);
+        }
+    }
+    count - turns.len()
+}
+
+fn takes_steps() -> bool {
+    context::config("history-steps").is_some()
+}
+
+/// Gives up no more than is needed.
+fn fit_closely(turns: &mut Vec<Turn>, room: usize) {
+    turns.drain(..turns.len().saturating_sub(room / TURN_BYTES_MIN));
+    while size(turns) > room {
+        let of_oldest = (turns.len() - 1) * TURN_WEIGHT;
+        let weighed = turns.iter_mut().rev().zip(1_usize..).map(|(turn, age)| {
+            let spares = age == 1 && turn.question.len() + turn.answer.len() <= room / 8 * 7;
+            (weight(turn, spares).saturating_mul(age), turn, spares)
+        });
+        match weighed.max_by_key(|(weight, ..)| *weight) {
+            Some((weight, turn, spares)) if weight > of_oldest => shrink(turn, spares),
+            _ => drop(turns.remove(0)),
+        }
+    }
+}
+
+/// The result is the same as if the turns had come one by one, so a client that sends all of them each time gets the same steps.
+fn fit_in_steps(turns: &mut Vec<Turn>, room: usize) {
+    let mut taken = 0;
     for turn in std::mem::take(turns) {
         taken += bytes(&turn);
         turns.push(turn);
@@ -40,12 +75,6 @@ pub(crate) fn fit(turns: &mut Vec<Turn>, room: usize) -> usize {
             taken = size(turns);
         }
     }
-    for turn in &mut *turns {
-        while serde_json::to_string(turn).is_ok_and(|json| json.len() > ENTRY_BYTES_MAX) {
-            shrink(turn, false);
-        }
-    }
-    count - turns.len()
 }
 
 /// Makes room for many further turns.
@@ -79,7 +108,7 @@ fn step(turns: &mut Vec<Turn>, room: usize) {
 /// are counted from its first turn would move with it. The turn with the lowest hash stays the same for a long time.
 pub(crate) fn anchor(turns: &[Turn], room: usize) -> usize {
     let mut left = size(turns);
-    if left <= room * PARTS {
+    if left <= room * PARTS || !takes_steps() {
         return 0;
     }
     let old = turns.iter().enumerate().take_while(|(_, turn)| {
@@ -192,16 +221,25 @@ mod tests {
         }
     }
 
+    fn take_steps() {
+        manes_sdk::testing::set_config(&[("history-steps", "true")]);
+    }
+
     #[test]
     fn the_last_draft_of_a_long_chat_stays_whole() {
         let mut turns = vec![Turn::new("q", "a"); 100];
         turns.push(Turn::new("Draft.", &"x".repeat(12_000)));
+        let mut closely = turns.clone();
+        assert_eq!(fit(&mut closely, ROOM), 83);
+        assert_eq!(closely[17].answer.len(), 12_000);
+        take_steps();
         assert_eq!(fit(&mut turns, ROOM), 95);
         assert_eq!(turns[5].answer.len(), 12_000);
     }
 
     #[test]
     fn a_step_keeps_the_last_result() {
+        take_steps();
         let mut turns = vec![Turn::new("q", &"a".repeat(1_000)); 10];
         turns[9].calls = vec![Call {
             result: "r".repeat(7_000),
@@ -213,6 +251,7 @@ mod tests {
 
     #[test]
     fn a_history_stays_whole_until_it_is_full_and_keeps_its_last_turn() {
+        take_steps();
         for room in [1 << 10, 4 << 10, ROOM] {
             let mut turns = Vec::new();
             for number in 0..300 {
@@ -228,6 +267,7 @@ mod tests {
 
     #[test]
     fn the_beginning_rarely_changes_although_a_client_sends_only_its_newest_turns() {
+        take_steps();
         let turn =
             |number: usize| Turn::new(&number.to_string(), &"a".repeat(number * 7919 % 2_000));
         let all: Vec<Turn> = (0..200).map(turn).collect();
@@ -243,6 +283,12 @@ mod tests {
 
     #[test]
     fn large_results_displace_no_recent_message_and_fit_into_an_entry() {
+        fit_large_results();
+        take_steps();
+        fit_large_results();
+    }
+
+    fn fit_large_results() {
         for (count, room) in [(1, ROOM), (50, ROOM), (1, 2 << 10), (1, 256 << 10)] {
             let call = Call {
                 name: "a/b".to_owned(),

@@ -58,6 +58,10 @@ fn new_features(manifest: &Manifest) -> BTreeSet<&'static str> {
         ("`skills`", manifest.roles_with_skills().next().is_some()),
         ("a workspace", !manifest.workspace.is_empty()),
         ("`strict_rules`", manifest.strict_rules),
+        (
+            "`history_steps`",
+            manifest.role.values().any(|role| role.history_steps),
+        ),
         ("`auth`", models().any(|model| model.auth.is_some())),
         ("`profile`", models().any(|model| model.profile.is_some())),
         ("`project`", models().any(|model| model.project.is_some())),

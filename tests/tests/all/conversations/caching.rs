@@ -48,6 +48,7 @@ fn price_of_chat(keys: &str, context: usize, thread: Option<&str>) -> usize {
     });
     let desk = clerk(&[
         keys,
+        "history_steps = true",
         "tools = ['shop/find']",
         &model.section("max_tokens = 999"),
         &shop.server("shop"),
