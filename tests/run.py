@@ -45,13 +45,13 @@ class Totals:
     ignored: list[tuple[str, str]] = field(default_factory=list)
 
 
-def listed(target: str) -> list[str]:
-    command = ["cargo", "test", *WORKSPACE, "--quiet", "--test", target, "--", "--list"]
-    return re.findall(r"(?m)^(\S+): test$", subprocess.check_output(command, text=True))
+def listed(prefix: str, *target: str) -> list[str]:
+    command = ["cargo", "test", *WORKSPACE, "--quiet", *target, "--", "--list"]
+    return [prefix + name for name in re.findall(r"(?m)^(\S+): test$", subprocess.check_output(command, text=True))]
 
 
 def long_tests() -> list[str]:
-    names = listed("all") + [f"sim::{name}" for name in listed("sim")]
+    names = listed("", "--test", "all") + listed("sim::", "--test", "sim") + listed("lib::", "--lib")
 
     def matching(pattern: str) -> list[str]:
         return [name for name in names if re.search(pattern, name)] or sys.exit(f"long.toml: {pattern} matches no test")
@@ -59,7 +59,11 @@ def long_tests() -> list[str]:
     groups = tomllib.loads((ROOT / "tests/long.toml").read_text()).values()
     quick = {name for group in groups for pattern in group["quick"] for name in matching(pattern)}
     long = {name for group in groups for name in matching(group["long"])} - quick
-    return sorted(name.removeprefix("sim::") for name in long)
+    plain = sorted(re.sub("^(sim|lib)::", "", name) for name in long)
+    # `--skip` matches parts of names, and nextest ignores it beside a lone `--exact`.
+    if lost := [name for name in set(names) - long if any(part in name for part in plain)]:
+        sys.exit(f"these names contain the name of a long test: {lost}")
+    return plain
 
 
 def in_part(totals: Totals, filters: list[str]) -> list[str]:
@@ -68,9 +72,9 @@ def in_part(totals: Totals, filters: list[str]) -> list[str]:
         return filters
     long = [name for name in long_tests() if not filters or any(word in name for word in filters)]
     if PART != "short":
-        return ["--exact", *long] if long else sys.exit("the filters match no long test")
+        return long or sys.exit("the filters match no long test")
     totals.ignored += [(name, "long tests, which `./justw test-long` runs") for name in long]
-    return [*(filters or ["--exact"]), *(word for name in long for word in ("--skip", name))]
+    return [*filters, *(word for name in long for word in ("--skip", name))]
 
 
 def selection(part: str) -> list[str]:
