@@ -31,11 +31,19 @@ fn new_rules_wait_for_the_last_upgrade() {
     let server = NatsServer::start("");
     let (desk, ledger) = (Desk::new(&manifest("")), server.ledger("", "orders"));
     let _up = Up::ready(manes(&desk, &ledger).arg("up"));
+    std::fs::write(desk.folder().join("model.toml"), "[[reply]]\ntext = 'Hi.'").unwrap();
     beside_an_older_host(&server, || {
         desk.write_manifest(&manifest("http = [\"POST example.com/\"]"));
         manes(&desk, &ledger).arg("apply").ok();
         for (line, feature) in [
-            ("restrict = [\"POST example.com/ never\"]", "restrict"),
+            (
+                "http = ['POST example.com/']\nrestrict = ['POST example.com/ never']",
+                "restrict",
+            ),
+            (
+                "[role.r]\nprompt = 'Hi.'\nhistory_steps = true\n[model.default]\nuses = 'script:model.toml'",
+                "history_steps",
+            ),
             ("capabilities = [\"my:shop/orders#buy\"]", "one function"),
             ("http = [\"POST example.com/ ask\"]", "approval"),
         ] {
@@ -43,7 +51,7 @@ fn new_rules_wait_for_the_last_upgrade() {
             for command in ["apply", "deploy"] {
                 manes(&desk, &ledger)
                     .arg(command)
-                    .refuses(2, &["elder", feature]);
+                    .refuses(1, &["elder", feature]);
             }
         }
     });

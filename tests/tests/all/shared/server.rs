@@ -8,6 +8,7 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Duration;
@@ -331,7 +332,12 @@ impl NatsClient {
 
     /// Like [`Self::request`], for a question that is safe to repeat. A cluster drops those that arrive during an election.
     pub(crate) fn inquire(&mut self, subject: &str) -> Value {
-        self.send("SUB answers.inquiry inquiry\r\nUNSUB inquiry 1");
+        // The server can answer before it has ended the last subscription, and would ignore a new one with the same id.
+        static INQUIRIES: AtomicU64 = AtomicU64::new(0);
+        let id = INQUIRIES.fetch_add(1, Ordering::Relaxed);
+        self.send(&format!(
+            "SUB answers.inquiry inquiry{id}\r\nUNSUB inquiry{id} 1"
+        ));
         let answer = until("an answer of the server", || {
             self.send(&format!("PUB {subject} answers.inquiry 2\r\n{{}}"));
             self.message_within(Duration::from_secs(5))

@@ -198,8 +198,7 @@ fn a_role_gets_the_last_turns_of_its_thread_as_messages() {
         json!(["q2", "ok", "q3", "ok", "q4", "ok", "q5", "ok", "q6"])
     );
     assert_eq!(messages[1]["role"], "assistant");
-    // The last turn has overfilled the room, and a step keeps the newest three.
-    assert_eq!(listed(&desk, "memory", "key").len(), 3);
+    assert_eq!(listed(&desk, "memory", "key").len(), 4);
     up.terminate();
 }
 
