@@ -333,6 +333,13 @@ impl Keystore {
         folder: &Path,
         ledger: &LedgerId,
     ) -> Result<Vec<LedgerId>, KeystoreError> {
+        let mut others = self.ledgers_in(folder)?;
+        others.retain(|id| id != ledger);
+        Ok(others)
+    }
+
+    /// All ledgers that this machine wrote in `folder`.
+    pub(crate) fn ledgers_in(&self, folder: &Path) -> Result<Vec<LedgerId>, KeystoreError> {
         let keys = self.home.join("keys");
         let names = match self.disk.list(&keys) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -341,11 +348,11 @@ impl Keystore {
         let ids = names
             .iter()
             .filter_map(|name| name.strip_suffix(".lock")?.parse::<LedgerId>().ok());
-        let mut others: Vec<LedgerId> = ids
-            .filter(|id| id != ledger && self.folder(id).is_some_and(|noted| noted == folder))
+        let mut found: Vec<LedgerId> = ids
+            .filter(|id| self.folder(id).is_some_and(|noted| noted == folder))
             .collect();
-        others.sort_unstable();
-        Ok(others)
+        found.sort_unstable();
+        Ok(found)
     }
 
     /// The ledger that this machine wrote in `folder`, if the folder now contains another ledger,

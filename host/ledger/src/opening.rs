@@ -224,10 +224,18 @@ impl LedgerOpener {
         let is_ours = |id: &LedgerId| {
             options.accept == RollbackPolicy::Refuse && keystore.folder(id).as_ref() == Some(&here)
         };
-        let known = noted.filter(|(id, _)| options.stores_derived_files && is_ours(id));
-        let derived = known.map(|(id, _)| DerivedFiles::new(files.disk.clone(), home, &id));
+        let id = match noted {
+            // A copy gets no checkpoint until its host's key is enrolled.
+            None if is_copy => match keystore.ledgers_in(&here)?[..] {
+                [only] => Some(only),
+                _ => None,
+            },
+            noted => noted.map(|(id, _)| id),
+        };
+        let known = id.filter(|id| options.stores_derived_files && is_ours(id));
+        let derived = known.map(|id| DerivedFiles::new(files.disk.clone(), home, &id));
         let seen = known
-            .and_then(|(id, _)| keystore.head(&id).ok()?)
+            .and_then(|id| keystore.head(&id).ok()?)
             .and_then(|note| size(&note));
         let heads = noted.map(|(_, size)| size).into_iter().chain(seen);
         let (scan, index, end) = snapshot::read(&files, derived, heads, is_copy)?;

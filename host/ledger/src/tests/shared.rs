@@ -160,6 +160,18 @@ async fn append(ledger: &EmbeddedLedger, number: u64) -> Result<u64, LedgerError
 }
 
 #[tokio::test]
+async fn a_copy_without_a_checkpoint_stores_derived_files_after_a_restart() {
+    let log = Arc::<MemoryLog>::default();
+    let (first, second) = (Place::new(), Place::new());
+    let _leader = log.create(&first);
+    for _ in 0..2 {
+        let copy = log.open(&second, &LedgerOptions::default()).unwrap();
+        assert!(crate::records::Records::derived(&copy).is_some());
+        copy.close().unwrap();
+    }
+}
+
+#[tokio::test]
 async fn another_host_takes_over_with_all_records() {
     let log = Arc::<MemoryLog>::default();
     let (first, second) = (Place::new(), Place::new());

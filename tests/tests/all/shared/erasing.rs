@@ -128,8 +128,6 @@ fn a_standby_keeps_its_memory_up_to_date_through_erasures() {
     let server = NatsServer::start("");
     let ledger = server.ledger("", "orders");
     let (first, leader, second) = two_machines(&ledger, &remembering());
-    // A copy from before the enrolment has no checkpoint, and a host that reopens it stores no derived files.
-    std::fs::remove_dir_all(second.home().join("copies")).unwrap();
     let mut standby = manes(&second, &ledger).args(["up", "--json"]).start();
     let command = |words: &str| manes(&first, &ledger).args(words.split(' '));
     let text = manifest(&remembering()).replacen("results = [", "results = [\"memory.*\", ", 1);
