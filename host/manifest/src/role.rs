@@ -138,11 +138,8 @@ impl RoleSection {
             return Err(format!("history_kib must be from 0 to {HISTORY_KIB_MAX}"));
         }
         if self.history_kib > 0 {
-            config.push(("history", (self.history_kib << 10).to_string()));
-            config.extend(
-                self.history_steps
-                    .then(|| ("history-steps", "true".to_owned())),
-            );
+            let steps = if self.history_steps { " in steps" } else { "" };
+            config.push(("history", format!("{}{steps}", self.history_kib << 10)));
             memory.push(format!("thread/roles/{name}/*"));
         }
         let mut tools = self.tools.clone();

@@ -123,6 +123,8 @@ pub(crate) struct History {
     removed: usize,
     /// The size that the manifest allows.
     room: usize,
+    /// The manifest's `history_steps`.
+    in_steps: bool,
     stored: Option<Stored>,
 }
 
@@ -130,8 +132,14 @@ impl History {
     pub(crate) fn of(event: &Event) -> Result<Self, Failure> {
         let unfinished = unfinished(event)?;
         let is_chat = event.thread().or(event.extension("maneshistory")).is_some();
-        let room = is_chat.then(|| context::config("history")).flatten();
-        let Some(room) = room.and_then(|bytes| bytes.parse().ok()) else {
+        // One setting holds both, because a further call would differ from the records of earlier versions.
+        let setting = is_chat
+            .then(|| context::config("history"))
+            .flatten()
+            .unwrap_or_default();
+        let stepped = setting.strip_suffix(" in steps");
+        let in_steps = stepped.is_some();
+        let Ok(room) = stepped.unwrap_or(&setting).parse() else {
             return Ok(Self {
                 turns: unfinished,
                 ..Self::default()
@@ -143,10 +151,12 @@ impl History {
         let mut removed = 0;
         if turns.is_empty() {
             turns = sent_along(event, &unfinished);
-            removed = room::anchor(&turns, room);
-            turns.drain(..removed);
+            if in_steps {
+                removed = room::anchor(&turns, room);
+                turns.drain(..removed);
+            }
         }
-        removed += room::fit(&mut turns, room);
+        removed += room::fit(&mut turns, room, in_steps);
         // Such a turn may have failed because its message was too long.
         turns.extend(unfinished.into_iter().map(|turn| Turn {
             question: room::shortened(&turn.question, room / 4),
@@ -156,6 +166,7 @@ impl History {
             turns,
             removed,
             room,
+            in_steps,
             stored,
         })
     }
@@ -167,10 +178,16 @@ impl History {
     }
 
     /// Adds a turn to the thread, if there is one. The user gets the answer even if this fails.
-    pub(crate) fn add(mut self, turn: Turn) {
+    pub(crate) fn add(mut self, mut turn: Turn) {
         let Some(stored) = self.stored else { return };
+        if !self.in_steps {
+            // Only a cache gains from the model's ids and groups, and some servers refuse them.
+            for call in &mut turn.calls {
+                (call.id, call.is_parallel) = (String::new(), false);
+            }
+        }
         self.turns.push(turn);
-        self.removed += room::fit(&mut self.turns, self.room);
+        self.removed += room::fit(&mut self.turns, self.room, self.in_steps);
         if let Err(error) = stored.replace(self.removed, &self.turns) {
             log::warn!("this turn is missing in the history of its thread: {error:?}");
         }

@@ -4,7 +4,6 @@
 //! the room is full, and then they give up most of it at once.
 
 use crate::turn::{Call, Turn};
-use manes_sdk::context;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 /// After a step, the history takes one of so many parts of its room.
@@ -29,9 +28,9 @@ const GAP: &str = " [… a part is left out here for lack of room …] ";
 const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
 
 /// Shortens and removes turns until they fit. Returns the number of the oldest ones that it has removed.
-pub(crate) fn fit(turns: &mut Vec<Turn>, room: usize) -> usize {
+pub(crate) fn fit(turns: &mut Vec<Turn>, room: usize, in_steps: bool) -> usize {
     let count = turns.len();
-    if size(turns) > room && takes_steps() {
+    if size(turns) > room && in_steps {
         fit_in_steps(turns, room);
     } else {
         fit_closely(turns, room);
@@ -42,10 +41,6 @@ pub(crate) fn fit(turns: &mut Vec<Turn>, room: usize) -> usize {
         }
     }
     count - turns.len()
-}
-
-fn takes_steps() -> bool {
-    context::config("history-steps").is_some()
 }
 
 /// Gives up no more than is needed.
@@ -108,7 +103,7 @@ fn step(turns: &mut Vec<Turn>, room: usize) {
 /// are counted from its first turn would move with it. The turn with the lowest hash stays the same for a long time.
 pub(crate) fn anchor(turns: &[Turn], room: usize) -> usize {
     let mut left = size(turns);
-    if left <= room * PARTS || !takes_steps() {
+    if left <= room * PARTS {
         return 0;
     }
     let old = turns.iter().enumerate().take_while(|(_, turn)| {
@@ -221,44 +216,37 @@ mod tests {
         }
     }
 
-    fn take_steps() {
-        manes_sdk::testing::set_config(&[("history-steps", "true")]);
-    }
-
     #[test]
     fn the_last_draft_of_a_long_chat_stays_whole() {
         let mut turns = vec![Turn::new("q", "a"); 100];
         turns.push(Turn::new("Draft.", &"x".repeat(12_000)));
         let mut closely = turns.clone();
-        assert_eq!(fit(&mut closely, ROOM), 83);
+        assert_eq!(fit(&mut closely, ROOM, false), 83);
         assert_eq!(closely[17].answer.len(), 12_000);
-        take_steps();
-        assert_eq!(fit(&mut turns, ROOM), 95);
+        assert_eq!(fit(&mut turns, ROOM, true), 95);
         assert_eq!(turns[5].answer.len(), 12_000);
     }
 
     #[test]
     fn a_step_keeps_the_last_result() {
-        take_steps();
         let mut turns = vec![Turn::new("q", &"a".repeat(1_000)); 10];
         turns[9].calls = vec![Call {
             result: "r".repeat(7_000),
             ..Call::default()
         }];
-        assert!(fit(&mut turns, ROOM) > 0);
+        assert!(fit(&mut turns, ROOM, true) > 0);
         assert_eq!(turns.last().unwrap().calls[0].result.len(), 7_000);
     }
 
     #[test]
     fn a_history_stays_whole_until_it_is_full_and_keeps_its_last_turn() {
-        take_steps();
         for room in [1 << 10, 4 << 10, ROOM] {
             let mut turns = Vec::new();
             for number in 0..300 {
                 let answer = "a".repeat(number * 7919 % [300, 3_000, 30_000][number % 3]);
                 turns.push(Turn::new(&number.to_string(), &answer));
                 let before = turns.clone();
-                fit(&mut turns, room);
+                fit(&mut turns, room, true);
                 assert!(size(&turns) <= room && (size(&before) > room || turns == before));
                 assert_eq!(turns.last().unwrap().question, number.to_string());
             }
@@ -267,14 +255,13 @@ mod tests {
 
     #[test]
     fn the_beginning_rarely_changes_although_a_client_sends_only_its_newest_turns() {
-        take_steps();
         let turn =
             |number: usize| Turn::new(&number.to_string(), &"a".repeat(number * 7919 % 2_000));
         let all: Vec<Turn> = (0..200).map(turn).collect();
         let (mut before, mut changes) = (Vec::new(), 0);
         for sent in all.windows(100) {
             let mut turns = sent[anchor(sent, ROOM)..].to_vec();
-            fit(&mut turns, ROOM);
+            fit(&mut turns, ROOM, true);
             changes += usize::from(!turns.starts_with(&before));
             before = turns;
         }
@@ -283,12 +270,11 @@ mod tests {
 
     #[test]
     fn large_results_displace_no_recent_message_and_fit_into_an_entry() {
-        fit_large_results();
-        take_steps();
-        fit_large_results();
+        fit_large_results(false);
+        fit_large_results(true);
     }
 
-    fn fit_large_results() {
+    fn fit_large_results(in_steps: bool) {
         for (count, room) in [(1, ROOM), (50, ROOM), (1, 2 << 10), (1, 256 << 10)] {
             let call = Call {
                 name: "a/b".to_owned(),
@@ -298,7 +284,7 @@ mod tests {
             };
             let mut turns = vec![Turn::new("q", "a"); 3];
             turns[2].calls = vec![call; count];
-            assert_eq!(fit(&mut turns, room), 0);
+            assert_eq!(fit(&mut turns, room, in_steps), 0);
             assert!(turns[2].calls[0].result.contains(GAP));
             assert_eq!(turns[2].lacks_calls, count > 1);
         }

@@ -65,7 +65,7 @@ pub(crate) fn describe(
         .get("history")
         .filter(|_| deployment.is_role());
     found.add_retold(
-        room.and_then(|bytes| bytes.parse().ok())
+        room.and_then(|bytes| bytes.trim_end_matches(" in steps").parse().ok())
             .unwrap_or(RETOLD_BYTES),
         activation,
     )?;

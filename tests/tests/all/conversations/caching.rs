@@ -102,6 +102,7 @@ fn a_server_that_refuses_the_ids_in_a_thread_gets_others() {
     });
     let shop = Mock::obliging(&["find"]);
     let desk = clerk(&[
+        "history_steps = true",
         "tools = ['shop/find']",
         &model.section(""),
         &shop.server("shop"),
@@ -111,6 +112,36 @@ fn a_server_that_refuses_the_ids_in_a_thread_gets_others() {
     }
     let last = model.requests().pop().unwrap();
     assert_eq!(last.text.matches("h00000001").count(), 2);
+}
+
+#[test]
+fn without_steps_a_thread_retells_each_call_by_itself() {
+    let model = Mock::new(|request| match request.number {
+        0 => {
+            let calls = [0, 1].map(|page| {
+                let mut call = call(page, "shop__find", json!({ "page": page }));
+                call["tool_calls"][0]["id"] = json!(format!("call_{page}"));
+                call
+            });
+            Reply::chat(&calls, "tool_calls")
+        }
+        _ => Reply::say("ok"),
+    });
+    let shop = Mock::obliging(&["find"]);
+    let desk = clerk(&[
+        "tools = ['shop/find']",
+        &model.section(""),
+        &shop.server("shop"),
+    ]);
+    for question in ["Find it.", "Book it."] {
+        ask(&desk, question).args(["--thread", "t"]).ok();
+    }
+    let last = model.requests().pop().unwrap();
+    let messages = last.body["messages"].as_array().unwrap();
+    let first_ids = messages
+        .iter()
+        .filter_map(|message| message["tool_calls"][0]["id"].as_str());
+    assert_eq!(Vec::from_iter(first_ids), ["h00000001", "h00000003"]);
 }
 
 #[test]
