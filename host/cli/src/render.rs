@@ -243,6 +243,15 @@ pub(crate) fn flow(view: &FlowView, calls: bool, style: Style) -> String {
         }
         branch(view, &root.id, " ", calls, style, &mut out);
     }
+    let results = view.results().filter(|event| event.emitted_by.is_some());
+    out.extend(results.filter_map(|event| {
+        let data = excerpt(event.data.as_deref()?);
+        Some(format!(
+            "{}  {}  {data}",
+            style.name(&event.topic),
+            style.dim("result")
+        ))
+    }));
     out.join("\n")
 }
 
@@ -540,7 +549,12 @@ pub(crate) fn call(call: &CallView, style: Style) -> String {
         .as_ref()
         .and_then(|notes| notes.get("warning")?.as_str());
     let warning = warning.map(|warning| style.bad(&format!("  {}", plain(warning))));
-    let outcome = outcome + &model.unwrap_or_default() + &warning.unwrap_or_default();
+    let approver = call
+        .notes
+        .as_ref()
+        .and_then(|notes| notes.pointer("/approved/by")?.as_str());
+    let approver = approver.map(|by| style.dim(&format!("  approved by {}", plain(by))));
+    let outcome = outcome + &String::from_iter([model, approver, warning].into_iter().flatten());
     let (function, args) = match tool(call) {
         Some((name, arguments)) => (plain(name), excerpt(&plain(arguments))),
         None => (call.function.clone(), json(&call.args)),

@@ -35,7 +35,7 @@ pub(crate) async fn backup(global: &Global, args: &BackupArgs) -> anyhow::Result
         );
         print_note!(
             "the backup does not contain the keys: they are in {}{}",
-            paths::home()?.display(),
+            paths::home()?.join("keys").display(),
             if parts.len() > 1 {
                 ", and on the machines that created the partitions"
             } else {

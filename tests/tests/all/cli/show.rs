@@ -83,7 +83,7 @@ fn a_flow_is_a_tree_of_events_and_activations() {
         .collect();
     assert!(positions.is_sorted(), "in the order of the flow:\n{text}");
     assert!(
-        text.contains("csv.answered") && text.contains("6 activations"),
+        text.contains("csv.answered  result  ") && text.contains("6 activations"),
         "{text}"
     );
     assert!(
