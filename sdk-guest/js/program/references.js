@@ -1,4 +1,4 @@
-// The host replaces the reference to a secret only in a header. Anywhere else, the service would get the reference.
+// The host replaces the reference to a secret only in a header or the query. In a body, the service would get the reference.
 
 import { warnOnce } from './activation.js';
 
@@ -15,10 +15,10 @@ export function checkReferences({ url, headers }, content) {
       'i',
     );
     const body = typeof content === 'string' ? content : new TextDecoder().decode(content);
-    const place = (pattern.test(url) && 'address') || (pattern.test(body) && 'body');
-    if (!place) continue;
+    // The host replaces or refuses a reference in the address.
+    if (pattern.test(url) || !pattern.test(body)) continue;
     const message =
-      `the ${place} of a request to ${new URL(url).host} has ${reference}, but the host puts a secret only into a header; ` +
+      `the body of a request to ${new URL(url).host} has ${reference}, but the host puts a secret only into a header or the query; ` +
       'use a client that sends a header, or grant the variable with `env` instead of `secrets`, which records its value';
     // A framework would show the error only to the model.
     warnOnce(message);

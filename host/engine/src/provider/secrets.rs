@@ -166,7 +166,7 @@ impl SendableSecrets {
             .iter()
             .filter(|(name, _)| grants.secrets.contains(name));
         let facts = facts(request);
-        let mut values = Vec::new();
+        let (mut values, mut in_headers) = (Vec::new(), Vec::new());
         for (name, secret) in granted {
             let is_allowed = secret.to.iter().any(|to| to.matches(&facts));
             let (credential, used): (_, Vec<String>) = match &secret.value {
@@ -231,6 +231,7 @@ impl SendableSecrets {
                     .map_err(|_| format!("no header can have the secret {name}"))?;
                 header.set_sensitive(true);
                 *value = header;
+                in_headers.push(name);
             }
         }
         for (header, value) in request.headers() {
@@ -255,8 +256,15 @@ impl SendableSecrets {
             });
         }
         secrets
-            .keys()
-            .try_for_each(|name| query::check_absent(request.uri(), name))?;
+            .iter()
+            .filter(|(name, secret)| {
+                let is_for_its_server = secret.to.iter().any(|to| to.names_host(&facts));
+                let is_meant_as_key = is_for_its_server || query::is_value(request.uri(), name);
+                secret.query.is_some() || (grants.secrets.contains(name) && is_meant_as_key)
+            })
+            // Some clients send a key in both places, and the service reads the header.
+            .filter(|(name, _)| !in_headers.contains(name))
+            .try_for_each(|(name, _)| query::check_absent(request.uri(), name))?;
         if !values.is_empty() {
             // The credential could not be found in a compressed response or in a part of one.
             let headers = request.headers_mut();
@@ -478,6 +486,32 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn a_reference_in_the_address_is_refused_only_where_it_stands_for_the_key() {
+        let granted = Grants {
+            secrets: vec!["api".to_owned()],
+            ..Grants::default()
+        };
+        let url = "https://api.example.com/v1/user?key=secret:api";
+        let address = |url: &str, header: &str, grants: &Grants| {
+            let request = http::Request::get(url).header("authorization", header);
+            let mut request = request.body(()).expect("a request");
+            secrets().reveal(&mut request, grants, &UserTokens::new())?;
+            Ok::<_, String>(request.uri().to_string())
+        };
+        assert_eq!(address(url, "Bearer secret:api", &granted).unwrap(), url);
+        assert_eq!(address(url, "", &Grants::default()).unwrap(), url);
+        for text in [
+            "https://search.example/?q=what+is+secret:api",
+            "https://api.example.com/v1/secret:api-docs",
+        ] {
+            assert_eq!(address(text, "", &granted).unwrap(), text);
+        }
+        address("https://other.example/?key=secret:api", "", &granted).unwrap_err();
+        let error = address(url, "", &granted).unwrap_err();
+        assert!(error.contains("query = \"key\""), "{error}");
     }
 
     #[test]

@@ -54,6 +54,9 @@ fn a_person_and_a_restriction_see_the_body_of_a_request() {
         assert!(!question(&desk)["arguments"].to_string().contains("canary"));
         answer(&desk, "yes").ok();
         assert_eq!(shop.requests()[2].body["amount"], 5000);
+        let flow = crate::users::listed(&desk, "flows", "flow").pop().unwrap();
+        let shown = manes(&desk, &format!("flow {flow} --calls")).ok().stdout;
+        assert!(shown.contains("approved by client/cli"), "{shown}");
         replays(&desk);
     }
 }
@@ -80,6 +83,27 @@ fn a_streamed_request_waits_for_a_person_who_is_warned_of_its_body() {
         ["1", "3"]
     );
     replays(&desk);
+}
+
+#[test]
+fn a_program_in_javascript_sends_a_secret_in_the_query() {
+    let server = Mock::new(|_| Reply::json(200, "found"));
+    let url = format!("http://{}/find", server.address);
+    let desk = Desk::new(&format!(
+        "[agent.a]\nsource = 'a.js'\nfunction = 'main'\nsubscribe = ['a']\nattempts = 1\nhttp = ['GET {url}']\nsecrets = ['s']\n\
+         [secret.s]\nenv = 'KEY'\nto = ['{url}']\nquery = 'key'"
+    ));
+    if !tools::install(&desk) {
+        return;
+    }
+    let source = "export const main = async ({ name }) => (await fetch(`URL?${name}=${process.env.KEY}`)).text();";
+    std::fs::write(desk.folder().join("a.js"), source.replace("URL", &url)).unwrap();
+    let send = |name: &str| run(&desk, json!({ "name": name })).env("KEY", "canary4711");
+    send("key").ok();
+    let refused = send("other").exits(3).stderr;
+    assert!(refused.contains("query = "), "{refused}");
+    assert_eq!(server.requests().len(), 1);
+    assert!(server.requests()[0].line.contains("?key=canary4711"));
 }
 
 #[test]

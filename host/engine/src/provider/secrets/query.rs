@@ -58,6 +58,12 @@ pub(super) fn with_value(address: &Uri, name: &str, reference: &str, value: &str
     Uri::from_parts(parts).ok()
 }
 
+/// True if a parameter consists of the reference to this secret.
+pub(super) fn is_value(address: &Uri, secret: &str) -> bool {
+    form_urlencoded::parse(address.query().unwrap_or_default().as_bytes())
+        .any(|(_, text)| text.strip_prefix(REFERENCE) == Some(secret))
+}
+
 /// Fails if an address still refers to a secret, because the server would take the reference for the credential.
 pub(super) fn check_absent(address: &Uri, secret: &str) -> Result<(), String> {
     let reference = format!("{REFERENCE}{secret}");
@@ -68,16 +74,9 @@ pub(super) fn check_absent(address: &Uri, secret: &str) -> Result<(), String> {
             "the query refers to the secret {secret} in a place that is not granted; if the service takes its key as the whole value of \
              this parameter, add to [secret.{secret}]: query = {name:?}"
         )),
-        None if address
-            .path()
-            .replace("%3A", ":")
-            .replace("%3a", ":")
-            .contains(&reference) =>
-        {
-            Err(format!(
-                "the path refers to the secret {secret}, which can be only in a header or in the query"
-            ))
-        }
+        None if refers(&address.path().replace("%3A", ":").replace("%3a", ":")) => Err(format!(
+            "the path refers to the secret {secret}, which can be only in a header or in the query"
+        )),
         None => Ok(()),
     }
 }
