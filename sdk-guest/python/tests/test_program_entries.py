@@ -485,7 +485,7 @@ def test_only_the_key_of_the_only_client_is_that_of_the_model(write, text, keys)
 @pytest.mark.parametrize("tool", ["WebSearchTool()", "{'type': 'web_search_20250305'}"])
 def test_a_tool_at_the_provider_is_a_step(write, tool):
     [entry] = commands.list_entries(write({"a.py": f"{AGENTS}agent = Agent(tools=[{tool}])"}))
-    assert '"default/web_search"' in entry["steps"][0]
+    assert '"default/web_search", "default/web_search_preview"' in entry["steps"][0]
 
 
 def test_a_chat_page_wins_over_its_functions(write):

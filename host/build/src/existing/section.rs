@@ -68,6 +68,9 @@ impl Draft {
             &thread.into_iter().chain(store).collect::<Vec<_>>(),
         );
         draft.agent += &list("store_index", &survey.store_index);
+        if !survey.keep.is_empty() {
+            draft.agent += "# Each thread keeps its own copy of this state, and the project's folder does not change.\n";
+        }
         draft.agent += &list("keep", &survey.keep);
         draft.add_tools(survey);
         let is_python = Language::of_source(&entry.source) == Some(Language::Python);

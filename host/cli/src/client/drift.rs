@@ -87,7 +87,10 @@ pub(super) fn print(drift: &DriftReply, changing: Changing<'_>) {
         "run `manes load NAME`",
     );
     let changed = "changed, but the running host still uses the old version";
-    print(&drift.changed, changed, changed, "run `manes swap NAME`");
+    // A swap without the build would load the old component.
+    let mut built = drift.changed.clone();
+    built.retain(|name| !drift.stale.contains(name));
+    print(&built, changed, changed, "run `manes swap NAME`");
     let removed = format!("in the running host, but no longer in {file}");
     print(
         &drift.removed,

@@ -81,8 +81,18 @@ pub(crate) fn find_letter<'a>(
         .iter()
         .filter(|letter| letter.id.to_string().starts_with(&prefix))
         .collect();
+    let in_flow: Vec<String> = letters
+        .iter()
+        .filter(|letter| letter.flow.to_string().starts_with(&prefix))
+        .map(|letter| letter.id.short())
+        .collect();
     match matching.as_slice() {
         [one] => Ok(one),
+        [] if !in_flow.is_empty() => Err(usage(format!(
+            "{prefix} is a flow; give the id of its {}: {}",
+            of.what,
+            in_flow.join(", ")
+        ))),
         [] => Err(usage(format!(
             "no {} begins with {prefix}; `{}` lists them",
             of.what, of.command

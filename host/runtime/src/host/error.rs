@@ -90,7 +90,7 @@ pub enum HostError {
     Mismatch { agent: String, what: String },
     #[error(
         "{name} is granted {interface}, which its component does not import. It imports {known}; \
-         correct or remove the grant{hint}"
+         build it again if its source uses the interface, or else correct or remove the grant{hint}"
     )]
     NotImported {
         name: String,

@@ -41,4 +41,7 @@ def _in(file: File) -> set[str]:
             case ast.Dict(keys, values):
                 kinds = (str(literal(value)) for key, value in zip(keys, values, strict=True) if literal(key) == "type")
                 found |= {each[1] for each in map(_TYPE.fullmatch, kinds) if each}
+    if "agents" in packages and "web_search" in found:
+        # Earlier versions of the Agents SDK send this type.
+        found.add("web_search_preview")
     return found - {""}

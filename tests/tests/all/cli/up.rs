@@ -526,6 +526,9 @@ fn a_command_reports_files_that_are_newer_than_the_running_host() {
     assert!(
         run_stderr().contains("a, b, c are older than their sources; run `manes build && manes swap NAME`, or use `manes up --watch`\n")
     );
+    desk.write_manifest(&changed.replace("b.out", "b.other"));
+    let hints = run_stderr();
+    assert!(hints.matches("manes swap").count() == 1, "{hints}");
     std::fs::remove_file(file("lib.rs")).expect("removed");
     desk.write_manifest("[agent");
     let hints = run_stderr();

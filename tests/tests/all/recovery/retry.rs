@@ -18,6 +18,9 @@ fn dead_letters_continue_in_their_flows_with_a_new_prompt_and_model() {
     }
     let letters = service.manes("dead").json();
     assert_eq!(letters[0]["writes"].as_array().unwrap().len(), 1);
+    let [flow, id] = ["flow", "id"].map(|key| &letters[0][key].as_str().unwrap()[..8]);
+    let mistaken = service.manes(&format!("retry {flow}")).exits(2);
+    assert!(mistaken.stderr.contains(&format!("its dead letter: {id}")));
     service.manes("retry --user ada").exits(3);
     service.after_refund.set(0);
     service.edit("Help.\"", "Be brief.\"\nmodel = \"spare\"");
