@@ -243,10 +243,11 @@ fn commands_and_changes_are_shown_as_text() {
         &coder.manes(&format!("flow {flow} --calls")).ok().stdout,
         &["| 15"],
     );
+    // On a slow machine, standard error would draw a spinner on the same terminal.
     let terminal = outside(
         &coder,
         &format!(
-            "NO_COLOR=1 python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' $M workspace diff {flow}"
+            "NO_COLOR=1 python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' sh -c '$M workspace diff {flow} 2>/dev/null'"
         ),
     );
     has(&terminal, &[r"+<img src=x>\u{1b}[2J"]);
