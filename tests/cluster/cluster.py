@@ -241,7 +241,8 @@ class Cluster:
         """Repeats an action until a host serves it within `seconds`, as a client behind a load balancer would."""
         end = time.monotonic() + PATIENCE_S
         while True:
-            host = door or random.choice([host for host in self.hosts if host.process])
+            # While the only host restarts, its closed port refuses the request.
+            host = door or random.choice([host for host in self.hosts if host.process] or self.hosts)
             try:
                 async with asyncio.timeout(seconds):
                     result = await action(host)
