@@ -150,6 +150,9 @@ fn changed_missing_and_new_writes_are_reported_and_not_made() {
     let text = support.command("Be stingy.", "").exits(4).stdout;
     assert!(
         text.contains("1 called shop/refund with another body.amount")
+            && text.contains("body.amount: 40 → 30")
+            && text.contains("2 gave another answer")
+            && text.contains(" → Dear ")
             && text.contains("2 reworded body.note"),
         "{text}"
     );

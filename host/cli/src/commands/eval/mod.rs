@@ -2,6 +2,7 @@
 
 mod cases;
 mod comparisons;
+mod contrast;
 mod report;
 
 use crate::args::{ComparisonArgs, EvalArgs, Global};

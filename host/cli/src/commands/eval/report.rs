@@ -1,5 +1,6 @@
 //! Sums up a comparison: actions first, then answers, denials, cost and time.
 
+use super::contrast;
 use crate::exit::CommandExit;
 use crate::output::print_line;
 use crate::render::{self, Style};
@@ -18,6 +19,9 @@ use std::collections::{BTreeMap, BTreeSet};
 const LINES_MAX: usize = 10;
 /// The most flows that a line names.
 const EXAMPLES_MAX: usize = 3;
+
+/// The findings about one turn, each with the lines that show its old and new values.
+type Detailed = BTreeMap<String, Vec<String>>;
 
 #[derive(Debug, Default, Serialize)]
 struct Counts {
@@ -131,8 +135,11 @@ impl Report {
             render::plain(&self.view.about)
         );
         self.counts.print();
-        self.list("actions", |turn| {
-            turn.actions.iter().filter_map(action).collect()
+        self.list_with_details("actions", |turn| {
+            turn.actions
+                .iter()
+                .filter_map(|one| Some((action(one)?, contrast::fields(one))))
+                .collect()
         });
         self.list("free text, which does not count", |turn| {
             let reworded = turn
@@ -149,7 +156,11 @@ impl Report {
                 })
                 .collect()
         });
-        self.list("answers", answer);
+        self.list_with_details("answers", |turn| {
+            let mut findings = without_details(answer(turn));
+            findings.extend(other_answer(turn));
+            findings
+        });
         if let Some(judge) = self.judge.filter(|judge| judge.better + judge.worse > 0) {
             print_line!(
                 "      p = {:.3}{}",
@@ -202,20 +213,25 @@ impl Report {
         );
     }
 
-    /// Prints how many turns each finding has, the most frequent first.
     fn list(&self, title: &str, findings: impl Fn(&ComparedTurn) -> BTreeSet<String>) {
-        let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        self.list_with_details(title, |turn| without_details(findings(turn)));
+    }
+
+    /// Prints how many turns each finding has, the most frequent first, and the details of its first turn.
+    fn list_with_details(&self, title: &str, findings: impl Fn(&ComparedTurn) -> Detailed) {
+        let mut found: BTreeMap<String, (Vec<String>, Vec<String>)> = BTreeMap::new();
         for turn in &self.view.turns {
-            findings(turn)
-                .into_iter()
-                .for_each(|finding| found.entry(finding).or_default().push(turn.flow.short()));
+            for (finding, details) in findings(turn) {
+                let (flows, _) = found.entry(finding).or_insert((Vec::new(), details));
+                flows.push(turn.flow.short());
+            }
         }
         let mut found = Vec::from_iter(found);
-        found.sort_by_key(|(_, flows)| Reverse(flows.len()));
+        found.sort_by_key(|(_, (flows, _))| Reverse(flows.len()));
         if !found.is_empty() {
             print_line!("{title}");
         }
-        for (finding, flows) in found.iter().take(LINES_MAX) {
+        for (finding, (flows, details)) in found.iter().take(LINES_MAX) {
             let examples = flows.get(..EXAMPLES_MAX).unwrap_or(flows).join(" ");
             print_line!(
                 "{:>5} {}  {}",
@@ -223,6 +239,9 @@ impl Report {
                 render::plain(finding),
                 Style::stdout().dim(&examples)
             );
+            for detail in details {
+                print_line!("        {}", render::plain(detail));
+            }
         }
         if found.len() > LINES_MAX {
             print_line!("      and {} more, see --json", found.len() - LINES_MAX);
@@ -302,6 +321,23 @@ fn answer(turn: &ComparedTurn) -> BTreeSet<String> {
         no_verdict(turn).map(|why| format!("got no verdict: {why}")),
     ];
     findings.into_iter().flatten().collect()
+}
+
+fn other_answer(turn: &ComparedTurn) -> Option<(String, Vec<String>)> {
+    let (old, new) = (&turn.before.answer, &turn.after.answer);
+    (turn.stopped.is_none() && turn.after.error.is_none() && old != new).then(|| {
+        (
+            "gave another answer".to_owned(),
+            vec![contrast::texts(old, new)],
+        )
+    })
+}
+
+fn without_details(findings: BTreeSet<String>) -> Detailed {
+    findings
+        .into_iter()
+        .map(|finding| (finding, Vec::new()))
+        .collect()
 }
 
 fn denials(turn: &ComparedTurn) -> BTreeSet<String> {
