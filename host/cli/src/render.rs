@@ -406,9 +406,20 @@ fn traceback_start(lines: &[&str]) -> Option<usize> {
     })
 }
 
+/// A Python component has its standard library in `/python`, and the installed packages in `/1`.
+pub(crate) fn is_of_python_library(frame: &Frame) -> bool {
+    let file = frame.file.as_deref().unwrap_or_default();
+    let folder = file.trim_start_matches('/').split('/').next();
+    file.starts_with("<frozen ")
+        || (file.ends_with(".py") && matches!(folder, Some("python" | "1")))
+}
+
 /// The frames of a guest's own code. `--json` lists those of its libraries too.
 pub(crate) fn stack(stack: &[Frame]) -> Vec<String> {
     let mut frames = own_frames(stack);
+    if !frames.iter().all(|frame| is_of_python_library(frame)) {
+        frames.retain(|frame| !is_of_python_library(frame));
+    }
     frames.dedup();
     frames
         .iter()
@@ -568,7 +579,22 @@ pub(crate) fn call(call: &CallView, style: Style) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Row, failure, table};
+    use super::{Frame, Row, failure, stack, table};
+
+    #[test]
+    fn python_libraries_do_not_hide_the_line_of_the_program() {
+        let frame = |file: &str, line: u32| Frame {
+            function: "f".to_owned(),
+            file: Some(file.to_owned()),
+            line: Some(line),
+        };
+        let mut frames: Vec<Frame> = (1..30)
+            .map(|line| frame("1/httpx/_client.py", line))
+            .collect();
+        assert!(!stack(&frames).is_empty());
+        frames.extend([frame("agent.py", 12), frame("python/asyncio/events.py", 94)]);
+        assert_eq!(stack(&frames), ["in      f at agent.py:12"]);
+    }
 
     #[test]
     fn a_panic_shows_the_reason_that_the_component_wrote() {

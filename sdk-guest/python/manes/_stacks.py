@@ -19,6 +19,8 @@ _BYTES_MAX = 3400
 _MESSAGE_MAX = 400
 _CAUSES_MAX = 3
 _SDK = ("manes", "manes_native", "wit_world")
+#: Where a component has the standard library and the installed packages.
+_LIBRARIES = ("python/", "1/")
 
 #: The folder of the project, with a slash at its end.
 root = "/"
@@ -37,6 +39,11 @@ def print_stack() -> None:
     """Writes the running functions as one line of JSON, the innermost first."""
     places = _places(traceback.walk_stack(sys._getframe()))
     frames = [json.dumps({"function": name, "file": file, "line": line}) for name, file, line in places]
+    # The program's own lines are often in the middle, so the outer frames of libraries go first.
+    excess = sum(len(frame) + 1 for frame in frames) - _BYTES_MAX
+    for index, (_, file, _) in reversed(list(enumerate(places))):
+        if excess > 0 and file.lstrip("/").startswith(_LIBRARIES):
+            excess -= len(frames.pop(index)) + 1
     _write(f"\nmanes:stack [{','.join(_fit(frames, _BYTES_MAX))}]")
 
 

@@ -40,3 +40,14 @@ def test_a_replay_gets_the_stack(capsys: pytest.CaptureFixture[str]) -> None:
     _started.start(SimpleNamespace(start=lambda: 2**64 - 1))
     stacks = capsys.readouterr().err.split("manes:stack ")[1:]
     assert [json.loads(stack)[0]["function"] for stack in stacks] == ["test_a_replay_gets_the_stack"] * 2
+
+
+def test_a_long_stack_keeps_the_line_of_the_program(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    library = [("send", "1/httpx/_client.py", 914)] * 80
+    monkeypatch.setattr(_stacks, "_places", lambda _: [*library, ("main", "agent.py", 12), *library])
+    _stacks.print_stack()
+    text = capsys.readouterr().err
+    assert len(text) < 4096
+    assert '"file": "agent.py", "line": 12' in text

@@ -4,6 +4,7 @@ use crate::output::print_line;
 use crate::render::{self, Style};
 use manes_api::{FuelComparison, NativeReplay, ReplayReport};
 use manes_policy::cursor::{Divergence, LastCall};
+use manes_policy::stack::Frame;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::iter::once;
@@ -117,7 +118,29 @@ fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
         }
     }
     lines.extend(render::stack(&report.stack));
+    if report.stopped_before.is_some() {
+        lines.extend(way_to_python_line(&report.stack).map(str::to_owned));
+    }
     lines
+}
+
+/// Advice for a stop whose stack has no line of the Python program.
+fn way_to_python_line(stack: &[Frame]) -> Option<&'static str> {
+    if stack
+        .iter()
+        .any(|frame| frame.function.starts_with("_PyEval_"))
+    {
+        Some(
+            "Python shows its lines only at a call of a model, a tool, the memory or a web address. Find the nearest one with \
+             `manes flow ID --calls`. For the traceback of a failure, replay without --until.",
+        )
+    } else if !stack.is_empty() && stack.iter().all(render::is_of_python_library) {
+        Some(
+            "This stack has only lines of libraries. To follow your code, add a print() and replay with --current -v.",
+        )
+    } else {
+        None
+    }
 }
 
 fn repeated_failure(report: &ReplayReport, style: Style) -> Option<Vec<String>> {
@@ -232,5 +255,33 @@ fn print_summary(reports: &[ReplayReport], style: Style) {
             }
         };
         print_line!("{} is a native program. {checked}.", render::plain(agent));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Frame, way_to_python_line};
+
+    #[test]
+    fn a_stop_without_a_python_line_names_the_way_to_one() {
+        let advice = |function: &str, file: Option<&str>| {
+            way_to_python_line(&[Frame {
+                function: function.to_owned(),
+                file: file.map(str::to_owned),
+                line: None,
+            }])
+        };
+        assert!(
+            advice("_PyEval_EvalFrameDefault", None)
+                .unwrap()
+                .contains("--calls")
+        );
+        assert!(
+            advice("send", Some("1/httpx/_client.py"))
+                .unwrap()
+                .contains("--current")
+        );
+        assert_eq!(advice("main", Some("agent.py")), None);
+        assert_eq!(advice("clerk::handle", None), None);
     }
 }
