@@ -1,5 +1,6 @@
 """Provides the native extensions of Python packages for WASI. This runs at build time, outside the sandbox."""
 
+import contextlib
 import functools
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -7,7 +8,7 @@ from pathlib import Path
 from . import builder, sources, store, successors, tokens, tools
 from .recipes import PYTHON, RECIPES, Release, Unavailable, installed, needs_zig, normalise
 
-__all__ = ["KNOWN", "PORTS", "Unavailable", "obstacles", "provide"]
+__all__ = ["KNOWN", "PORTS", "Unavailable", "delays", "obstacles", "provide"]
 
 #: The packages whose extension is replaced by a module in `ports`, each with the path of that extension.
 PORTS = {"fastuuid": "fastuuid/fastuuid.py", "tiktoken": "tiktoken/_tiktoken.py"}
@@ -54,6 +55,25 @@ def obstacles(site_packages: Path, distributions: Iterable[str]) -> list[str]:
         except Unavailable as error:
             problems.append(f"cannot build {', '.join(map(str, concerned))} for WASI: {error}")
     return problems
+
+
+def delays(site_packages: Path, distributions: Iterable[str]) -> list[str]:
+    """Returns a warning with its remedy if `provide` would have to compile. Nothing is downloaded or built."""
+    releases: list[Release] = []
+    for name in _names(distributions):
+        # `obstacles` reports an invalid version.
+        with contextlib.suppress(Unavailable):
+            releases += map(successors.of, filter(None, [installed(site_packages, name)]))
+    missing = [release for release, place in _places(releases, site_packages).items() if not place.has(release)]
+    if not missing:
+        return []
+    compilers = "Rust and zig" if any(needs_zig(each.recipe) for each in missing) else "Rust"
+    warning = (
+        f"no prebuilt extension is installed for {', '.join(map(str, missing))}, so the first build needs {compilers} "
+        f"and can take many minutes. To avoid that, install {store.PACKAGE}[pinned], and loosen any pins that "
+        "conflict with it (docs/languages/python-extensions.md#without-a-compiler)"
+    )
+    return [warning]
 
 
 def _names(distributions: Iterable[str]) -> list[str]:

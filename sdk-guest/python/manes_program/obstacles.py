@@ -29,7 +29,7 @@ _NEED_NATIVE = {
 
 
 def of(sources: Sources, installed: Installed) -> dict[str, list[str]]:
-    """Returns the obstacles in each mode, and the reasons for the native one."""
+    """Returns the obstacles in each mode, the reasons for the native one, and what delays the first build."""
     found = libraries.missing(sources, installed, Need.CERTAIN)
     for check in (sources.check_function, lambda: private.check_modules(sources)):
         try:
@@ -47,15 +47,18 @@ def of(sources: Sources, installed: Installed) -> dict[str, list[str]]:
         if "`directories`" in verdict:
             reasons.append(f"{bundle.listed(sources, files)}: the sandbox does not pack such data")
     of_sandbox += _databases(sources)
-    unbuilt = []
+    unbuilt: list[str] = []
+    delays: list[str] = []
     if installed.site:
         names = {name for each in sources.imports for name in installed.owners(each.module)}
-        packages = installed.closure(names, native.HOPELESS)
-        unbuilt = manes_extensions.obstacles(installed.site, [each.name for each in packages])
+        packages = [each.name for each in installed.closure(names, native.HOPELESS)]
+        unbuilt = manes_extensions.obstacles(installed.site, packages)
+        delays = manes_extensions.delays(installed.site, packages)
     return {
         "obstacles": [*found, *of_sandbox, *unbuilt],
         "native_obstacles": [*found, *sockets],
         "native_reasons": [*reasons, *unbuilt],
+        "delays": delays,
     }
 
 

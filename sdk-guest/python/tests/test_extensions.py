@@ -11,7 +11,19 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from manes_extensions import KNOWN, Unavailable, builder, compiler, licences, obstacles, provide, sources, store, tools
+from manes_extensions import (
+    KNOWN,
+    Unavailable,
+    builder,
+    compiler,
+    delays,
+    licences,
+    obstacles,
+    provide,
+    sources,
+    store,
+    tools,
+)
 from manes_extensions.recipes import Release
 
 RPDS = Release("rpds-py", "1.0")
@@ -167,7 +179,17 @@ def test_all_obstacles_are_named_without_a_build() -> None:
     assert "jiter has the invalid version" in version
     assert "cannot build rpds-py 1.0, xxhash 3.6.0 for WASI: Rust is not installed" in rust
     assert "cannot build xxhash 3.6.0 for" in zig and "manes setup zig" in zig
+    assert "for rpds-py 1.0, xxhash 3.6.0, so the first build needs Rust and zig" in delays(SITE, KNOWN)[0]
     assert not Path("home").exists()
+
+
+@pytest.mark.usefixtures("downloaded")
+def test_a_version_that_is_not_prebuilt_delays_only_the_first_build() -> None:
+    install_prebuilt(SITE, Release("rpds-py", "2.0"))
+    [warning] = delays(SITE, KNOWN)
+    assert "rpds-py 1.0" in warning and "manes-python-extensions[pinned]" in warning
+    provide(SITE, KNOWN)
+    assert delays(SITE, KNOWN) == []
 
 
 @pytest.mark.parametrize("place", ["site", "tool/lib/python3.12/site-packages", "own"])

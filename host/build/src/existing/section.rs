@@ -14,6 +14,9 @@ const LIMITS: &str = "# For each event: ten minutes without the waits for models
                       limits = { deadline_ms = 600_000, fuel = 420_000_000_000, memory_mib = 512 }\n";
 const NATIVE_LIMITS: &str = "# For each event: ten minutes without the waits for models.\n\
                              limits = { deadline_ms = 600_000 }\n";
+/// The draft keeps `openai`, which takes both formats at OpenAI's own address. Only the user knows what another server takes.
+const RESPONSES: &str = "# With a `url`, the provider `openai` speaks Chat Completions. If the program uses the Responses API,\n\
+                         # as the OpenAI Agents SDK does, and the server offers it, write openai_resp/MODEL in `uses`.";
 
 /// A manifest that is not written yet.
 #[derive(Debug, Default)]
@@ -161,6 +164,9 @@ impl Draft {
         if let Some(provider) = provider {
             self.others += "\n# The host reads the usual variable of the provider, such as OPENAI_API_KEY. The program never sees the key.\n\
                             # A model with a `url` gets no such variable: give it key = \"secret:NAME\", and name the variable in [secret.NAME].";
+            if usable.iter().any(|model| model.provider == "openai") {
+                self.others += &format!("\n{RESPONSES}");
+            }
             let key = models::key_of(provider);
             let has_other = provider == "gemini" && variables.is_set("GOOGLE_API_KEY");
             let lacks_key = provider != "ollama" && !has_other && !variables.is_set(&key);
@@ -184,6 +190,9 @@ impl Draft {
         } else {
             let uses = default.map_or("PROVIDER/MODEL", |model| &model.uses);
             self.others += "\n# Name the model of the program. Until then, a model server on this machine answers, or a script that says so.\n";
+            if default.is_none_or(|model| model.provider == "openai") {
+                self.others += &format!("{RESPONSES}\n");
+            }
             self.others += &commented(&format!(
                 "[model.default]\n{}url = \"http://localhost:8080/v1\"",
                 line("uses", uses)
@@ -303,6 +312,19 @@ mod tests {
                 .model
                 .is_empty()
         );
+    }
+
+    #[test]
+    fn a_model_that_may_be_of_openai_comes_with_advice_on_the_responses_api() {
+        for (survey, is_advised) in [
+            (json!({ "texts": ["gpt-5"] }), true),
+            (json!({ "texts": ["gpt-5"], "has_own_address": true }), true),
+            (json!({}), true),
+            (json!({ "texts": ["grok-4"] }), false),
+        ] {
+            let text = drafted(&[], survey).1.text();
+            assert_eq!(text.contains("openai_resp/MODEL"), is_advised, "{text}");
+        }
     }
 
     #[test]

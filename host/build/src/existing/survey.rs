@@ -99,6 +99,8 @@ pub struct Survey {
     pub(super) mcp: BTreeMap<String, Map<String, Json>>,
     pub(super) obstacles: Vec<String>,
     pub(super) native_obstacles: Vec<String>,
+    /// What makes the first build for the sandbox slow, with the remedy.
+    pub(super) delays: Vec<String>,
     /// What the sandbox cannot hold, or is not known to hold, the weightiest first.
     pub native_reasons: Vec<String>,
 }
@@ -110,6 +112,15 @@ impl Survey {
         match mode {
             Mode::Sandbox => &self.obstacles,
             Mode::Native => &self.native_obstacles,
+        }
+    }
+
+    /// What the user should know before the first build, although it does not stop that build.
+    #[must_use]
+    pub fn warnings(&self, mode: Mode) -> &[String] {
+        match mode {
+            Mode::Sandbox => &self.delays,
+            Mode::Native => &[],
         }
     }
 
@@ -231,6 +242,8 @@ impl Surveyor {
                 let mut command = Command::new(python);
                 let script = sdk.join("python/manes_build.py");
                 command.arg("-B").arg(script).arg(question).arg(project);
+                // Prebuilt extensions may be installed beside `manes`.
+                command.env("MANES_BINARY", std::env::current_exe()?);
                 (python, command)
             }
         };

@@ -88,7 +88,7 @@ pub(super) async fn write_manifest(
         let created = serde_json::json!({
             "folder": folder, "name": name, "language": language.name(), "function": entry.function,
             "source": project.relative(&entry.source), "obstacles": obstacles, "steps": draft.steps,
-            "native": mode == Mode::Native, "native_reasons": reasons,
+            "native": mode == Mode::Native, "native_reasons": reasons, "warnings": survey.warnings(mode),
         });
         print_line!("{created}");
         return Ok(CommandExit::Done);
@@ -99,6 +99,9 @@ pub(super) async fn write_manifest(
     );
     for obstacle in &obstacles {
         print_note!("obstacle: {}", render::lines(obstacle));
+    }
+    for warning in survey.warnings(mode) {
+        print_note!("warning: {}", render::lines(warning));
     }
     for step in &draft.steps {
         print_note!("to do: {}", render::plain(step));

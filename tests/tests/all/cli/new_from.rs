@@ -54,6 +54,30 @@ fn the_flag_selects_the_native_mode_and_drops_what_concerns_the_sandbox() {
 }
 
 #[test]
+fn a_version_without_a_prebuilt_extension_is_named_before_the_first_build() {
+    let desk = project("import jiter\ndef answer(text):\n    return text\n");
+    let venv = desk.folder().join(".venv");
+    for (name, text) in [
+        ("jiter/__init__.py", ""),
+        ("jiter-0.12.99.dist-info/RECORD", "jiter/__init__.py,,\n"),
+        (
+            "jiter-0.12.99.dist-info/METADATA",
+            "Name: jiter\nVersion: 0.12.99\n",
+        ),
+    ] {
+        let file = venv.join("lib/python3.11/site-packages").join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, text).unwrap();
+    }
+    fs::write(venv.join("pyvenv.cfg"), "").unwrap();
+    let said = new(&desk).ok().stderr;
+    let warning = "warning: no prebuilt extension is installed for jiter 0.12.99";
+    assert!(said.contains(warning), "{said}");
+    fs::remove_file(desk.manifest()).unwrap();
+    assert_eq!(new(&desk).arg("--native").json()["warnings"], json!([]));
+}
+
+#[test]
 fn only_a_yes_at_the_prompt_selects_the_native_mode() {
     for (answer, is_native) in [("y\n", true), ("\n", false), ("maybe\n", false)] {
         let desk = project(WITH_PROCESS);
