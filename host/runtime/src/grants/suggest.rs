@@ -35,6 +35,30 @@ impl AgentNeeds {
         };
         self.denied.iter().map(line).collect()
     }
+
+    /// The advice about the denied calls. People paste its lines, so these keep the grants that the agent had.
+    /// The minimal grants would not do: they lack `default` if its only call was denied for `default/web_search`.
+    fn denied_comment(&self, name: &str) -> String {
+        let had = self.body.as_ref().map(|body| text::lines(&body.grants));
+        let had = had.unwrap_or_default();
+        let mut comment = format!(
+            "\n# Some calls of {name} were denied. If you want to allow them, add these grants to its section:\n"
+        );
+        for (key, grants) in &self.denied {
+            let start = format!("{key} = [");
+            let new = Vec::from_iter(grants.clone()).join(", ");
+            let old = had
+                .lines()
+                .find_map(|line| line.strip_prefix(start.as_str())?.strip_suffix(']'))
+                // A folder can have only one grant, and a remark after a grant names another section.
+                .filter(|_| key != "directories" && !new.contains("]  # in "));
+            comment += &match old {
+                Some(old) => format!("# {start}{old}, {new}]  # replaces the list that it had\n"),
+                None => format!("# {start}{new}]\n"),
+            };
+        }
+        comment + "# It may then get further, and need grants that this flow did not use.\n"
+    }
 }
 
 /// Creates the minimal manifest for the flow or activation `subject`. The ledger has the components, but not
@@ -113,15 +137,14 @@ pub fn suggest(
     let about = format!("# Minimal grants for {subject}.{warning}\n");
     let mut text = manifest_text(&about, &agents, &capabilities, latest, manifest);
     let denied = agents.iter().filter(|(_, agent)| !agent.denied.is_empty());
+    text.extend(
+        denied
+            .clone()
+            .map(|(name, agent)| agent.denied_comment(name)),
+    );
     let denied: BTreeMap<_, _> = denied
         .map(|(name, agent)| (name.clone(), agent.denied_lines()))
         .collect();
-    for (name, lines) in &denied {
-        text += &format!(
-            "\n# Some calls of {name} were denied. If you want to allow them, add these grants to its section:\n"
-        );
-        text.extend(lines.iter().map(|line| format!("# {line}\n")));
-    }
     if !of_capabilities.is_empty() {
         text += "\n# Some calls of capabilities were denied:\n";
         text.extend(
