@@ -31,25 +31,24 @@ impl WriteCounter {
         let portable: Vec<Value> = args.iter().map(|arg| lens.replace_handles(arg)).collect();
         let function = function.to_string();
         let args = encode_args(&portable);
-        let parts = [
-            &activation.0[..],
-            principal.as_bytes(),
-            function.as_bytes(),
-            &args,
-        ];
-        let occurrence = self.0.entry(Digest(hash("idem", &parts))).or_default();
-        *occurrence += 1;
-        let [activation, principal, function, args] = parts;
-        Digest(hash(
-            "idem",
-            &[
-                activation,
-                principal,
-                function,
-                args,
+        let key = |occurrence: u64| {
+            let parts = [
+                &activation.0[..],
+                principal.as_bytes(),
+                function.as_bytes(),
+                &args,
                 &occurrence.to_le_bytes(),
-            ],
-        ))
+            ];
+            Digest(hash("idem", &parts))
+        };
+        // The first key also identifies equal writes, so most arguments are hashed only once.
+        let first = key(1);
+        let occurrence = self.0.entry(first).or_default();
+        *occurrence += 1;
+        match *occurrence {
+            1 => first,
+            later => key(later),
+        }
     }
 }
 
@@ -66,6 +65,19 @@ mod tests {
             occurrences.key(&ActivationId([activation; 32]), "", &function, &args, &lens)
         };
         calls.iter().map(key).collect()
+    }
+
+    #[test]
+    fn each_occurrence_has_the_key_that_the_format_defines() {
+        let args = encode_args(&[Value::String("a".to_owned())]);
+        let defined = [1_u64, 2, 3].map(|occurrence| {
+            let function = b"my:shop/orders@0.1#buy";
+            Digest(hash(
+                "idem",
+                &[&[1; 32], b"", function, &args, &occurrence.to_le_bytes()],
+            ))
+        });
+        assert_eq!(keys(1, &[("buy", "a"); 3]), defined);
     }
 
     #[test]

@@ -81,6 +81,12 @@ impl Kept {
         !self.inquiries().is_empty()
     }
 
+    /// False if no turn has a state, which spares the caller from naming its turns.
+    #[must_use]
+    pub fn has_turn_states(&self) -> bool {
+        !self.turn_states.lock().is_empty()
+    }
+
     /// The state of a turn. Empty if it has none.
     #[must_use]
     pub fn turn_state(&self, turn: &str) -> String {

@@ -5,6 +5,8 @@ use crate::content::thoughts::without_thoughts;
 use manes_format::cbor::Item;
 use manes_policy::classifier::{MODELS, RELAY};
 use manes_policy::function::unversioned;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value as Json;
 use std::borrow::Cow;
 
@@ -74,6 +76,15 @@ impl Usage {
     }
 }
 
+/// A relayed body whose messages are skipped, because each step of a conversation repeats them.
+#[derive(Deserialize)]
+struct WithoutHistory {
+    #[serde(rename = "messages", alias = "input", alias = "contents")]
+    _history: IgnoredAny,
+    #[serde(flatten)]
+    settings: Json,
+}
+
 impl<'a> ModelCall<'a> {
     /// `args` are the whole arguments, if the record contains any. `None` if `function` belongs to another interface.
     #[must_use]
@@ -105,7 +116,13 @@ impl<'a> ModelCall<'a> {
     /// True if the answer is meant for a program, and not for a person. A request that cannot be read counts as such.
     #[must_use]
     pub fn is_structured(&self) -> bool {
-        self.request().is_none_or(|request| demands_form(&request))
+        let body = self
+            .args
+            .and_then(|args| args.get(0)?.get("body")?.as_str());
+        match body.map(serde_json::from_str) {
+            Some(Ok(WithoutHistory { settings, .. })) if self.is_relayed => demands_form(&settings),
+            _ => self.request().is_none_or(|request| demands_form(&request)),
+        }
     }
 
     /// The answer. `None` in an intent, and after an error.
