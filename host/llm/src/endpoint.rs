@@ -16,7 +16,7 @@ use crate::formats::WireRequest;
 use crate::listener::Listener;
 use crate::prompt::{Prompt, RequestSettings};
 use crate::received::{EndpointAnswer, Received};
-use crate::relay;
+use crate::relay::{self, GuestFormat};
 use crate::service::Service;
 use crate::types::Request;
 use connection::Connection;
@@ -94,19 +94,32 @@ impl Endpoint {
             ..settings.clone()
         };
         loop {
-            let prompt = Prompt::new(&self.service.model, &fitted, settings, dialect);
+            let mut prompt = Prompt::new(&self.service.model, &fitted, settings, dialect);
             let mut answer = Received::new(&prompt);
             let passed_on = relayed.and_then(|relayed| relayed.passed_on_as(dialect.format));
             let listener = Listener {
                 takes_events: passed_on.is_some(),
                 ..listener
             };
-            let sent = match WireRequest::of(&prompt) {
+            let wire = match passed_on {
+                // The guest's body replaces the messages, and in these formats no setting depends on them.
+                Some(GuestFormat::Chat | GuestFormat::Responses) => {
+                    let entries = std::mem::take(&mut prompt.entries);
+                    let wire = WireRequest::of(&prompt);
+                    prompt.entries = entries;
+                    wire
+                }
+                _ => WireRequest::of(&prompt),
+            };
+            let sent = match wire {
                 Ok(mut wire) => {
                     if let Some(relayed) = relayed {
                         relayed
                             .complete(&prompt, &mut wire)
-                            .map_err(|why| EndpointError::refused(self.cleaned(&why, &used)))?;
+                            .map_err(|why| EndpointError {
+                                is_misconfigured: !relayed.losses.has_refused_content,
+                                ..EndpointError::refused(self.cleaned(&why, &used))
+                            })?;
                     }
                     if let Some(format) = passed_on {
                         relay::fit(&mut wire.body, format, request, fitting);

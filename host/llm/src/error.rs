@@ -44,6 +44,8 @@ pub(crate) struct EndpointError {
     pub(crate) may_have_cost: bool,
     /// True if the server has taken the request, and has sent nothing for too long. It may have a queue of its own.
     pub(crate) is_unanswered: bool,
+    /// True if the host has found that the model's section or the request's settings are at fault, whatever the messages say.
+    pub(crate) is_misconfigured: bool,
 }
 
 impl EndpointError {
@@ -73,6 +75,15 @@ impl EndpointError {
             retry_after: None,
             may_have_cost: false,
             is_unanswered: false,
+            is_misconfigured: false,
+        }
+    }
+
+    /// An error that lasts until a person changes the model's section or its server.
+    pub(crate) fn misconfigured(reason: impl Into<String>) -> Self {
+        Self {
+            is_misconfigured: true,
+            ..Self::refused(reason)
         }
     }
 
@@ -102,6 +113,14 @@ impl EndpointError {
     pub(crate) fn is_about_credential(&self) -> bool {
         matches!(self.status, Some(401 | 403))
             || (self.status == Some(400) && self.reason.contains("API key"))
+    }
+
+    /// True if the messages may be the reason, and not a server, an account or the configuration.
+    pub(crate) fn may_be_about_content(&self) -> bool {
+        !self.may_pass
+            && !self.is_misconfigured
+            && !self.is_about_credential()
+            && !matches!(self.status, Some(300..=399 | 402 | 404 | 405 | 407 | 429))
     }
 
     /// True if other settings in the request would not change the answer.
@@ -263,7 +282,7 @@ impl EndpointError {
             false => "",
         };
         match is_wrong.iter().any(|words| cause.contains(words)) {
-            true => Self::refused(format!(
+            true => Self::misconfigured(format!(
                 "cannot connect to {address}: {cause}; check {keys}{authority}"
             )),
             false => Self::unavailable(format!(
@@ -410,6 +429,15 @@ mod tests {
                 reason.contains("max_tokens") && !reason.contains("secret"),
                 "{reason}"
             );
+        }
+    }
+
+    #[test]
+    fn an_error_of_configuration_is_no_refusal_of_the_messages() {
+        assert!(!EndpointError::misconfigured("check `url`").may_be_about_content());
+        for status in [308, 400, 401, 404, 405, 407, 413, 500] {
+            let is_refusal = response(status, &[], &json!({})).may_be_about_content();
+            assert_eq!(is_refusal, matches!(status, 400 | 413), "{status}");
         }
     }
 

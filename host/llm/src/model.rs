@@ -26,6 +26,7 @@ use manes_manifest::{ModelPrice, ModelSection};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::Value as Json;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -270,9 +271,7 @@ impl ModelSet {
                     queue.push_back((model, Some(next)))
                 }
                 Err(NoReply::Failed(error)) => {
-                    let is_about_account = error.is_about_credential()
-                        || matches!(error.status, Some(402 | 404 | 429));
-                    call.is_content_refused |= !error.may_pass && !is_about_account;
+                    call.is_content_refused |= error.may_be_about_content();
                     may_pass |= error.may_pass;
                     reasons.push(format!("{}: {}", model.label, error.with_advice()));
                 }
@@ -302,7 +301,7 @@ impl Model {
         share: &mut Share,
         call: &mut ModelCall<'_>,
     ) -> Result<Reply, NoReply> {
-        let mut current = request.clone();
+        let mut current = Cow::Borrowed(request);
         let mut usage = Usage::default();
         let (mut mistakes, mut is_correction, mut cuts) = (0, false, Vec::new());
         loop {
@@ -398,6 +397,7 @@ impl Model {
             };
             let advice = format!("{why}. Answer again, and follow the schema exactly. {advice}");
             if !answer.turn.is_empty() {
+                let current = current.to_mut();
                 current.corrections += 2;
                 let turn = Message::Assistant(answer.turn.without_calls());
                 current

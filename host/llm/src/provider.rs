@@ -162,10 +162,11 @@ impl ModelInstance {
     fn add_kept(&self, request: &mut Request) {
         let kept = &self.guest.journal.subject().kept;
         files::add(request, &kept.pictures);
+        if request.relayed.is_none() || !kept.has_turn_states() {
+            return;
+        }
         for message in &mut request.messages {
-            if let Message::Assistant(turn) = message
-                && request.relayed.is_some()
-            {
+            if let Message::Assistant(turn) = message {
                 turn.state = name_of(turn)
                     .map(|name| kept.turn_state(&name))
                     .unwrap_or_default();

@@ -182,8 +182,11 @@ impl Connection {
         if let (Some(key), None) = (&credentials.key, &self.identity) {
             let (name, scheme) = request.credential;
             let value = secret_header(&format!("{scheme}{}", key.reveal()));
-            let invalid =
-                || EndpointError::refused("the credential has a character that no header can have");
+            let invalid = || {
+                EndpointError::misconfigured(
+                    "the credential has a character that no header can have",
+                )
+            };
             post = post.header(name, value.ok_or_else(invalid)?);
         }
         // The headers of the section replace ours.

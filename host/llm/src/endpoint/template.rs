@@ -77,7 +77,7 @@ impl Connection {
         let shown =
             applied.and_then(|applied| Some(applied.get("prompt")?.as_str()?.contains(SAMPLE)));
         match shown.or(claim) {
-            Some(false) => Err(EndpointError::refused(DROPPED)),
+            Some(false) => Err(EndpointError::misconfigured(DROPPED)),
             _ => Ok(()),
         }
     }

@@ -74,6 +74,9 @@ impl Model {
     /// has reserved.
     pub(super) fn limit_within(&self, request: &Request, left: Allowance) -> TokenLimit {
         let TokenLimit { tokens, least } = self.limit(request);
+        if is_within(self.most(request, tokens), left) {
+            return TokenLimit { tokens, least };
+        }
         let (mut low, mut high) = (least, tokens);
         while low < high {
             let middle = high - (high - low) / 2;

@@ -35,26 +35,29 @@ struct Reader<'a> {
     losses: &'a mut Losses,
 }
 
-/// Moves the conversation and the tools from `body` into `request`.
-pub(super) fn take(
+/// Reads the conversation and the tools of `body` into `request`. Returns its other fields.
+pub(super) fn read(
     format: GuestFormat,
-    body: &mut Json,
+    body: &Json,
     request: &mut Request,
     losses: &mut Losses,
-) {
+) -> Json {
+    let refused_before = losses.refused.len();
     let mut reader = Reader {
         messages: &mut request.messages,
         losses,
     };
     let (instructions, messages) = match format {
-        GuestFormat::Responses => ("/instructions", "/input"),
-        _ => ("/system", "/messages"),
+        GuestFormat::Responses => ("instructions", "input"),
+        _ => ("system", "messages"),
     };
-    reader.content("system", &super::take(body, instructions));
-    match super::take(body, messages) {
+    let field = |name| body.get(name).unwrap_or(&Json::Null);
+    reader.content("system", field(instructions));
+    match field(messages) {
         Json::Array(items) => items.iter().for_each(|item| reader.item(item)),
-        question => reader.content("user", &question),
+        question => reader.content("user", question),
     }
+    reader.losses.has_refused_content |= reader.losses.refused.len() > refused_before;
     if format == GuestFormat::Messages
         && matches!(reader.messages.last(), Some(Message::Assistant(_)))
     {
@@ -63,12 +66,16 @@ pub(super) fn take(
             .refused
             .insert("the given beginning of an answer".to_owned());
     }
-    if at(body, "/tools").is_array() {
-        request.tools = list(&super::take(body, "/tools"), "")
-            .iter()
-            .map(|tool| reader.tool(tool))
-            .collect();
-    }
+    let tools = list(body, "/tools").iter();
+    request.tools = tools.map(|tool| reader.tool(tool)).collect();
+    let is_read = |name: &str, value: &Json| {
+        name == instructions || name == messages || (name == "tools" && value.is_array())
+    };
+    let fields = body.as_object().into_iter().flatten();
+    fields
+        .filter(|(name, value)| !is_read(name, value))
+        .map(|(name, value)| (name, value.clone()))
+        .collect()
 }
 
 impl Reader<'_> {

@@ -49,6 +49,7 @@ pub(super) fn as_chat(body: &Json, losses: &mut Losses) -> Result<Json, String> 
         history.add(if is_answer { "assistant" } else { "user" }, content);
     }
     let mut chat = json!({ "messages": history.messages, "store": take(rest, "/store") });
+    losses.has_refused_content = !losses.refused.is_empty();
     take_tools(rest, &mut chat, losses);
     set(&mut chat, "/response_format", take_answer_format(rest));
     for (own, name) in SETTINGS {

@@ -36,7 +36,7 @@ pub(crate) use fitted::fit;
 pub use verdicts::apply_verdicts;
 
 use crate::dialect::Format;
-use crate::formats::{WireRequest, count, list, present, text};
+use crate::formats::{WireRequest, count, find, list, present, text};
 use crate::prompt::Prompt;
 use crate::types::{RelayedWork, Request};
 use manes_policy::classifier::{DEFAULT_MODEL, FurtherFormat, TOKEN_LIMITS};
@@ -100,6 +100,8 @@ pub(crate) struct Relayed {
 pub(crate) struct Losses {
     /// They would change the answer, so the request is not translated.
     refused: BTreeSet<String>,
+    /// True if one of those may be a part of a message, and not a tool or a setting.
+    pub(crate) has_refused_content: bool,
     /// They mean something only to their own provider, such as hints for its cache. The record of the call names them.
     pub(crate) left_out: BTreeSet<&'static str>,
 }
@@ -203,15 +205,15 @@ impl RelayArguments {
             model: self.model,
             ..Request::default()
         };
-        let (format, mut rest) = match self.format {
-            GuestFormat::Gemini => (GuestFormat::Chat, gemini::as_chat(&body, &mut losses)?),
-            GuestFormat::Converse => (GuestFormat::Messages, body.clone()),
-            format => (format, body.clone()),
+        let (format, readable) = match self.format {
+            GuestFormat::Gemini => (GuestFormat::Chat, &gemini::as_chat(&body, &mut losses)?),
+            GuestFormat::Converse => (GuestFormat::Messages, &body),
+            format => (format, &body),
         };
         losses
             .left_out
             .extend((!self.betas.is_empty()).then_some("anthropic-beta"));
-        conversation::take(format, &mut rest, &mut request, &mut losses);
+        let mut rest = conversation::read(format, readable, &mut request, &mut losses);
         let effort = take(&mut rest, format.effort()).as_str().map(str::to_owned);
         let settings = Settings::take(format, rest, &mut request, &mut losses)?;
         let relayed = Box::new(Relayed {
@@ -363,7 +365,7 @@ impl Relayed {
 
 /// The value at a JSON pointer. Null if there is none.
 fn at<'a>(json: &'a Json, path: &str) -> &'a Json {
-    json.pointer(path).unwrap_or(&Json::Null)
+    find(json, path).unwrap_or(&Json::Null)
 }
 
 /// The items of a list. A single value stands for a list with this item.

@@ -47,6 +47,25 @@ fn a_server_with_the_same_format_gets_the_body_with_the_model_and_the_limit_of_t
 }
 
 #[test]
+fn calls_without_ids_get_another_id_in_each_step() {
+    let model = Mock::new(|_| {
+        let call = json!({ "index": 0, "function": { "name": "look", "arguments": "{}" } });
+        Reply::chat(&[json!({ "tool_calls": [call] })], "tool_calls")
+    });
+    let desk = juggler(&[&model.section("")]);
+    let mut body = question("chat", json!({ "tools": look() }));
+    for id in ["c00010000", "c00020000"] {
+        let message = parsed(&relay(&desk, "chat", &body))["choices"][0]["message"].take();
+        assert_eq!(message["tool_calls"][0]["id"], id);
+        let result = json!({ "role": "tool", "tool_call_id": id, "content": "found" });
+        body["messages"]
+            .as_array_mut()
+            .unwrap()
+            .extend([message, result]);
+    }
+}
+
+#[test]
 fn an_answer_keeps_its_signed_reasoning_and_all_digits() {
     let model = Mock::new(|_| thoughtful());
     let desk = juggler(&[&model.model("default", "anthropic/m", "")]);
@@ -177,6 +196,24 @@ fn what_cannot_be_expressed_is_refused_by_its_name() {
 }
 
 #[test]
+fn an_untranslatable_tool_or_setting_is_no_refusal_of_the_messages() {
+    let model = Mock::new(|_| thoughtful());
+    let desk = juggler(&[&model.model("default", "anthropic/m", "")]);
+    let tools = json!({ "tools": [{ "type": "custom", "name": "a" }] });
+    let sound = json!({ "messages": [{ "role": "user", "content": [{ "type": "input_audio" }] }] });
+    for (format, body, is_refusal) in [
+        ("responses", question("responses", tools), false),
+        ("chat", question("chat", json!({ "seed": 1 })), false),
+        ("chat", sound, true),
+    ] {
+        let ran = run(&desk, &json!([["relay", format, body], ["all"]])).json();
+        let view = replays(&desk, ran["flow"].as_str().unwrap()).to_string();
+        assert!(view.contains("cannot express"), "{view}");
+        assert_eq!(view.contains("content_refused"), is_refusal, "{view}");
+    }
+}
+
+#[test]
 fn a_tool_of_the_provider_needs_the_grant_that_suggest_names() {
     let model = Mock::new(|_| thoughtful());
     let desk = juggler(&[&model.model("default", "anthropic/m", "")]);
@@ -196,6 +233,10 @@ fn a_tool_of_the_provider_needs_the_grant_that_suggest_names() {
         manes(&desk, "grants suggest").json()["denied"],
         json!({ "juggler": ["models = [\"default/web_search\"]"] })
     );
+    let advice = manes(&desk, "grants suggest").ok().stdout;
+    let pasted = r#"["*", "default/web_search"]"#;
+    assert!(advice.contains(&format!("# models = {pasted}")), "{advice}");
+    assert!(with(pasted).contains("One moment."));
     assert!(
         with(r#"["default if max-tokens <= 50", "default/web_search"]"#).contains("One moment.")
     );
