@@ -264,14 +264,16 @@ bench-nats: build fixtures
 bench-languages *ARGS: build setup-languages
     python3 tests/languages/load.py --home target/languages --table "$@"
 
-# The other frameworks are installed in target/compare.
+# The other frameworks are installed in target/compare and target/compare-chat.
 # Run the same work with other agent frameworks: `./justw compare`, `./justw compare --only conversations` or `./justw compare --rows time,thread`.
 [positional-arguments]
 compare *ARGS: build fixtures
     python3 -m venv target/compare
     target/compare/bin/pip install --quiet --requirement tests/compare/requirements.txt
+    python3 -m venv target/compare-chat
+    target/compare-chat/bin/pip install --quiet --requirement tests/compare/chat/requirements.txt
     MANES_HOME=target/languages target/release/manes setup python
-    npm install --silent --no-save --prefix target/compare/node @ai-sdk/openai@4.0.133 @langchain/core@1.5.1 @langchain/langgraph@1.7.5 @langchain/openai@1.8.5 ai@7.1.5 zod@4.6.7
+    npm install --silent --no-save --prefix target/compare-chat/node @ai-sdk/openai@4.0.133 @langchain/core@1.5.1 @langchain/langgraph@1.7.5 @langchain/openai@1.8.5 ai@7.1.5 zod@4.6.7
     MANES_HOME=target/languages target/release/manes setup js
     target/compare/bin/python tests/compare/compare.py "$@"
 

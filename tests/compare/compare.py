@@ -69,9 +69,10 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--json")
     arguments, others = parser.parse_known_args()
-    chat = [sys.executable, os.path.join(HERE, "chat", "run.py"), "--rounds", str(arguments.rounds)]
+    python = os.path.join(HERE, "..", "..", "target", "compare-chat", "bin", "python")
+    chat = [os.path.abspath(python), os.path.join(HERE, "chat", "run.py"), "--rounds", str(arguments.rounds)]
     if arguments.only == "chat":
-        os.execv(sys.executable, chat + others)
+        os.execv(chat[0], chat + others)
     if arguments.rows is not None:
         others += ["--rows", arguments.rows]
     conversations = [sys.executable, os.path.join(HERE, "conversations", "run.py"), *others]

@@ -74,7 +74,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--manes", default=os.environ.get("MANES", TARGET / "release/manes"))
-    parser.add_argument("--projects", type=Path, default=TARGET / "compare/projects")
+    parser.add_argument("--projects", type=Path, default=TARGET / "compare-projects")
     parser.add_argument("words", nargs="*", default=[""])
     options = parser.parse_args()
     subprocess.run([sys.executable, HERE / "usage.py"], stdout=sys.stderr, check=True)
