@@ -14,12 +14,14 @@ static WIT: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../wit");
 pub const FOLDER: &str = ".manes/sdk";
 /// File with the digest of an SDK, so that another version of `manes` replaces it.
 const DIGEST_FILE: &str = "DIGEST";
-/// Folders that tests create in a checkout.
-const NO_SOURCES: [&str; 5] = [
+/// Folders that tests and linters create in a checkout.
+const NO_SOURCES: [&str; 7] = [
     "target",
     "node_modules",
     "__pycache__",
+    ".mypy_cache",
     ".pytest_cache",
+    ".ruff_cache",
     ".zig-cache",
 ];
 
