@@ -20,12 +20,12 @@ pub(super) fn fields(action: &ComparedAction) -> Vec<String> {
             false => format!("{path}: {change}"),
         })
     };
-    action
-        .fields
-        .iter()
-        .filter_map(line)
-        .take(FIELDS_MAX)
-        .collect()
+    let mut lines = Vec::from_iter(action.fields.iter().filter_map(line));
+    if lines.len() > FIELDS_MAX {
+        let more = lines.split_off(FIELDS_MAX).len();
+        lines.push(format!("and {more} more, see --json"));
+    }
+    lines
 }
 
 /// The first change at a path of [`Likeness`], which leads through lists and through JSON inside texts.

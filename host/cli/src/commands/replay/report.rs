@@ -131,8 +131,8 @@ fn way_to_python_line(stack: &[Frame]) -> Option<&'static str> {
         .any(|frame| frame.function.starts_with("_PyEval_"))
     {
         Some(
-            "Python shows its lines only at a call of a model, a tool, the memory or a web address. Find the nearest one with \
-             `manes flow ID --calls`. For the traceback of a failure, replay without --until.",
+            "Python shows its lines only at a call of a model, a tool or the memory, and at a web request without `manes.http`. \
+             Find the nearest one with `manes flow ID --calls`. For the traceback of a failure, replay without --until.",
         )
     } else if !stack.is_empty() && stack.iter().all(render::is_of_python_library) {
         Some(
