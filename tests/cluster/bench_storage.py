@@ -12,7 +12,6 @@ from pathlib import Path
 from cluster import HERE, PATIENCE_S, Cluster, Failed, run
 from mock_server import Call, Mock, Reply, sections
 from network import joined, request
-from stored_text import COMPRESSED, content
 
 DICE = random.Random(1)
 WORDS = ["".join(DICE.choices("etaoinshrdlu", k=DICE.randint(2, 8))) for _ in range(3000)]
@@ -45,9 +44,6 @@ async def measure(options: argparse.Namespace) -> None:
     def on_disk(paths: list[Path]) -> int:
         return sum(path.stat().st_size for path in paths)
 
-    def plain(paths: list[Path]) -> int:
-        return sum(len(content(path)) for path in paths)
-
     def report(what: str, size: float) -> None:
         print(f"{what}: {size / options.users / options.turns / 1024:.1f} KiB", flush=True)
 
@@ -57,13 +53,9 @@ async def measure(options: argparse.Namespace) -> None:
         await cluster.build(HERE / "agent", role + sections(url))
         await cluster.start_servers(1)
         host = await cluster.add_host()
-        before = plain(files(""))
+        before = on_disk(files(""))
         await asyncio.gather(*map(converse, range(options.users)))
-        logged = plain(files("")) - before
-        report("messages of the log", logged)
         report("files of the log", on_disk(files("")) - before)
-        if full := [path for path in files("") if path.read_bytes().startswith(COMPRESSED)]:
-            report("the same, once the last file is compressed like the others", logged * on_disk(full) / plain(full))
         report("published events", on_disk(files("_out")))
         await host.manes("forget", "user0", "--yes")
         report("the archive after an erasure", on_disk(files("_archive")) - before)

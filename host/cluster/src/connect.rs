@@ -349,7 +349,7 @@ pub(crate) fn is_without_leader(info: &Info) -> bool {
 async fn create_stream(context: &Context, name: &str) -> Result<Config, ConnectError> {
     let mut last = None;
     for replicas in [REPLICAS, 1] {
-        let config = settings::of_log(name, replicas, &context.client().server_info().version);
+        let config = settings::of_log(name, replicas);
         match context.create_stream(config).await {
             Ok(created) => return Ok(created.cached_info().config.clone()),
             Err(error) => last = Some(error),

@@ -169,7 +169,7 @@ pub(crate) trait ErasingServer {
     /// Checks that the server and all running hosts can erase, creates the archive, and keeps older hosts out.
     fn allow_erasure(&self) -> Result<(), ServerError>;
 
-    /// True if the log is compressed, and all running hosts can read an archive that is compressed too.
+    /// True if the log's settings allow a compressed archive, and all running hosts can read one.
     fn compresses(&self) -> Result<bool, ServerError>;
 
     /// Stores one part of a piece durably in the archive.

@@ -57,8 +57,8 @@ fn subjects(name: &str) -> Vec<String> {
     vec![format!("manes.{name}.log"), format!("manes.{name}.part.>")]
 }
 
-/// The settings of a new stream for the ledger `name`, on a server of this version.
-pub(crate) fn of_log(name: &str, replicas: usize, version: &str) -> Config {
+/// The settings of a new stream for the ledger `name`.
+pub(crate) fn of_log(name: &str, replicas: usize) -> Config {
     Config {
         name: stream_of(name),
         description: Some("A ledger of Manes. Do not delete or change its messages.".to_owned()),
@@ -71,18 +71,8 @@ pub(crate) fn of_log(name: &str, replicas: usize, version: &str) -> Config {
         allow_direct: true,
         // Repeated messages are recognised by their position in the log.
         duplicate_window: Duration::from_millis(100),
-        compression: compresses_safely(version).then_some(Compression::S2),
         metadata: modern(),
         ..Config::default()
-    }
-}
-
-/// On older servers, a purge can corrupt a compressed file, or bring a removed one back.
-fn compresses_safely(version: &str) -> bool {
-    let numbers = version.split('.').map_while(|part| part.parse().ok());
-    match numbers.collect::<Vec<u64>>().as_slice() {
-        [2, 12, patch] => *patch >= 12,
-        numbers => numbers >= [2, 14, 3].as_slice(),
     }
 }
 
@@ -148,27 +138,12 @@ pub(crate) fn weaknesses(found: &Config, server: &async_nats::ServerInfo) -> Vec
             "lacks deny_delete, so users of the server can delete single records",
         ),
         (
-            found.compression == Some(Compression::S2) && !compresses_safely(&server.version),
-            "has compression, which an erasure can damage on this server; upgrade NATS to 2.12.12, 2.14.3 or newer",
+            found.compression == Some(Compression::S2),
+            "has compression, with which NATS can damage its files and lose confirmed records; see \"Compression\" in docs/reference/cluster.md",
         ),
     ];
     let present = all.iter().filter(|(is_present, _)| *is_present);
     present
         .map(|(_, weakness)| format!("the stream {} {weakness}", found.name))
         .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::compresses_safely;
-
-    #[test]
-    fn only_corrected_servers_compress() {
-        for version in ["2.12.12", "2.14.3", "2.15.0-dev", "3.0.0"] {
-            assert!(compresses_safely(version), "{version}");
-        }
-        for version in ["2.12.11", "2.14.2", "2.14.3-RC.1", ""] {
-            assert!(!compresses_safely(version), "{version}");
-        }
-    }
 }

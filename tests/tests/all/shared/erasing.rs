@@ -227,6 +227,7 @@ fn compact_with_and_without_permissions(version: NatsVersion) {
 #[test]
 fn a_canary_is_found_in_a_compressed_file_and_leaves_it() {
     let mut server = NatsServer::start("");
+    super::settings::create(&server, &json!({ "compression": "s2" }));
     let ledger = server.ledger("", "orders");
     let desk = Desk::new(&manifest(""));
     let up = Up::ready(manes(&desk, &ledger).arg("up"));

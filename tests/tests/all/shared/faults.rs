@@ -237,6 +237,28 @@ fn three_servers_that_fail_in_turn_lose_nothing() {
     hosts.check(&http, 2 * failures * EVENTS_PER_KILL);
 }
 
+/// A clean stop leaves a snapshot, to which NATS cuts its files back after a crash. That damages a compressed stream.
+#[test]
+fn three_servers_that_crash_together_lose_nothing() {
+    let mut cluster = NatsCluster::start();
+    let (ledger, desk) = (cluster.ledger("orders"), Desk::new(&manifest("")));
+    let (stop, kill) = (NatsServer::stop, NatsServer::kill);
+    let ends = [stop, kill, stop];
+    for end in ends {
+        let up = Up::ready(manes(&desk, &ledger).args(["up", "--wait"]));
+        run(&desk, &ledger, &json!([["emit", "a.out", "kept"]])).ok();
+        up.terminate();
+        cluster.nodes.iter_mut().for_each(end);
+        cluster.nodes.iter_mut().for_each(NatsServer::restart);
+        cluster.connect();
+    }
+    let fresh = Desk::new(&manifest(""));
+    until("all flows on a machine without a copy", || {
+        let ran = manes(&fresh, &ledger).args(["flows", "--json"]).run();
+        (ran.code == Some(0) && ran.json().as_array()?.len() == ends.len()).then_some(())
+    });
+}
+
 #[test]
 fn a_command_waits_for_a_slow_takeover_while_a_standby_holds_its_copy() {
     let server = NatsServer::start("");

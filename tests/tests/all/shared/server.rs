@@ -95,6 +95,12 @@ impl NatsServer {
         self.process.wait().expect("a child can be waited for");
     }
 
+    /// Lets the server end cleanly, and waits for it.
+    pub(crate) fn stop(&mut self) {
+        self.signal("TERM");
+        self.process.wait().expect("a child can be waited for");
+    }
+
     /// Starts the server again, with the same port and data.
     pub(crate) fn restart(&mut self) {
         self.process = start(self.version, self.folder.path(), &self.settings, self.port);
@@ -127,7 +133,7 @@ impl Drop for NatsServer {
     }
 }
 
-/// Three servers that replicate each stream.
+/// Three servers that replicate each stream. They sync each message, as the manual advises, which also changes how they recover.
 pub(crate) struct NatsCluster {
     pub(crate) nodes: Vec<NatsServer>,
     /// The connections from each server to the two others.
@@ -150,7 +156,7 @@ impl NatsCluster {
             NatsServer::of_version(
                 version,
                 &format!(
-                    "server_name: node{node}\ncluster {{ name: manes, listen: \"127.0.0.1:-1\", \
+                    "SYNC: always\nserver_name: node{node}\ncluster {{ name: manes, listen: \"127.0.0.1:-1\", \
                  advertise: \"127.0.0.1:1\", routes: [{}] }}",
                     routes.collect::<Vec<String>>().join(", ")
                 ),
@@ -422,12 +428,12 @@ pub(crate) fn program(version: NatsVersion) -> &'static PathBuf {
     })
 }
 
-/// Starts a server. Port 0 stands for any free port.
+/// Starts a server. Port 0 stands for any free port. The settings can replace the variable `SYNC`.
 fn start(version: NatsVersion, path: &Path, settings: &str, port: u16) -> Child {
     let listen = if port == 0 { -1 } else { i32::from(port) };
     let config = format!(
-        "listen: \"127.0.0.1:{listen}\"\nports_file_dir: {path:?}\njetstream {{ store_dir: {path:?} }}\n\
-         {settings}\n"
+        "listen: \"127.0.0.1:{listen}\"\nports_file_dir: {path:?}\nSYNC: \"2m\"\n{settings}\n\
+         jetstream {{ store_dir: {path:?}, sync_interval: $SYNC }}\n"
     );
     fs::write(path.join("server.conf"), config).expect("the settings are written");
     let log = fs::File::create(path.join("server.log")).expect("a file for the log");

@@ -26,7 +26,7 @@ fn changed(mut settings: Value, changes: &Value) -> Value {
     settings
 }
 
-fn create(server: &NatsServer, changes: &Value) {
+pub(super) fn create(server: &NatsServer, changes: &Value) {
     let settings = json!({
         "name": LOG,
         "subjects": ["manes.orders.log", "manes.orders.part.>"],
@@ -91,11 +91,13 @@ fn harmless_settings_are_accepted_and_weak_ones_get_a_warning() {
         let settings = json!({
             "max_msgs": 1_000, "max_msgs_per_subject": 1_000, "discard_new_per_subject": true,
             "allow_msg_ttl": true, "allow_rollup_hdrs": true, "first_seq": 100, "persist_mode": "async",
+            "compression": "s2",
         });
         create(&server, &settings);
         let ran = Up::ready(manes(&desk, &server.ledger("", "orders")).arg("up")).terminate();
         for (word, count) in [
             ("persist_mode", 1),
+            ("has compression", 1),
             ("deny_delete", 1),
             ("allow_rollup_hdrs", 1),
             ("replicas", 0),
