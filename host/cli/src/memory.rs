@@ -4,7 +4,7 @@
 //! for each thread, so the host would stay as large as its busiest moment. It is also slower when
 //! many threads allocate.
 
-#![cfg(target_os = "linux")]
+#![cfg(all(target_os = "linux", feature = "jemalloc"))]
 
 use tikv_jemallocator::Jemalloc;
 
