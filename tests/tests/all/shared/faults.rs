@@ -128,7 +128,8 @@ fn collect_results(server: &NatsServer, count: usize) -> Arc<Mutex<BTreeSet<Stri
 #[test]
 fn killed_hosts_lose_nothing_and_do_nothing_twice() {
     let (_runtime, http) = counting_server();
-    let server = NatsServer::start("");
+    // The writer never reads, so it misses a ping every hour.
+    let server = NatsServer::start("ping_max: 100");
     let mut hosts = TwoHosts::start(server.ledger("", "orders"), &http);
     let mut seed = Seed::new(0x5eed + manes_tests::seed::rotation());
     let kills = scale(KILLS, KILLS_SOAK);
