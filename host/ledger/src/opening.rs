@@ -393,7 +393,7 @@ impl LedgerOpener {
             writer.restored = Some(writer.write_block(restored)?.first);
         }
         // Covers the verified blocks after the last checkpoint. On a full disk, this may wait.
-        if let Err(error) = writer.sign_checkpoint() {
+        if let Err(error) = writer.sign_and_snapshot() {
             writer.store.health.check()?;
             tracing::warn!(%error, "cannot store the ledger's checkpoint; the host retries");
         }
@@ -452,7 +452,10 @@ impl LedgerOpener {
         )
         .map_err(tail_error)?;
         let chain = BlockSealer::new(id, scan.verifier, key, incarnation, self.system.clone());
-        Ok(self.writer(id, index, chain, tail, only))
+        let mut writer = self.writer(id, index, chain, tail, only);
+        // Otherwise a host that is always killed early would never store a snapshot.
+        writer.bytes_since_snapshot = scan.bytes;
+        Ok(writer)
     }
 
     /// Other ledgers that this machine wrote in this folder, and records that name their latest

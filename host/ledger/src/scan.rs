@@ -58,6 +58,8 @@ pub(super) struct LedgerScan {
     /// Offset of the next frame in this segment. Less than the size of a segment head if the
     /// segment has not begun yet.
     pub(super) at: u64,
+    /// Number of block bytes that this scan has read, after unpacking.
+    pub(super) bytes: u64,
     /// True if the verifier refused a block, or accepted it without its bodies. The scan must then
     /// not continue.
     pub(super) is_unusable: bool,
@@ -82,6 +84,7 @@ impl LedgerScan {
             verifier,
             segment,
             at,
+            bytes: 0,
             is_unusable: false,
             is_copy,
         }
@@ -249,6 +252,7 @@ impl LedgerScan {
         let path = || files.segment(self.segment);
         let block = unpack(segment, payload, offset).map_err(OpenError::io(&path()))?;
         let block = block
+            .inspect(|block| self.bytes += block.len() as u64)
             .and_then(|block| Block::decode(&block))
             .map_err(|why| {
                 let what = format!("the block is malformed: {why}");

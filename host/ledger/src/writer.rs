@@ -41,7 +41,7 @@ const GROUP_RECORDS_MAX: usize = 4_096;
 const GROUP_BYTES_MAX: u64 = 8 << 20;
 /// Number of block bytes after which the host stores the state for its next start again. After a
 /// crash, a start reads about as many bytes, which takes a fraction of a second.
-const SNAPSHOT_EVERY_BYTES: u64 = 32 << 20;
+pub(super) const SNAPSHOT_EVERY_BYTES: u64 = 32 << 20;
 /// How often a full disk is checked while a batch waits for room.
 const ROOM_EVERY: Duration = Duration::from_millis(500);
 /// How often a host that has nothing to write checks whether it still leads a shared ledger.
@@ -334,14 +334,19 @@ impl LedgerWriter {
         {
             return;
         }
-        match self.sign_checkpoint() {
-            Ok(_) if self.bytes_since_snapshot >= SNAPSHOT_EVERY_BYTES => self.save_snapshot(),
-            Ok(_) => {}
-            // The blocks are durable in any case.
-            Err(error) => {
-                tracing::warn!(%error, "cannot store the ledger's checkpoint; the host retries");
-            }
+        // The blocks are durable in any case.
+        if let Err(error) = self.sign_and_snapshot() {
+            tracing::warn!(%error, "cannot store the ledger's checkpoint; the host retries");
         }
+    }
+
+    /// Signs a checkpoint, and then stores a snapshot if one is due.
+    pub(super) fn sign_and_snapshot(&mut self) -> Result<(), LedgerError> {
+        self.sign_checkpoint()?;
+        if self.bytes_since_snapshot >= SNAPSHOT_EVERY_BYTES {
+            self.save_snapshot();
+        }
+        Ok(())
     }
 
     /// Stores the state for the next start, which would otherwise read all blocks. A checkpoint

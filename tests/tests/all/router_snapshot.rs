@@ -78,3 +78,21 @@ async fn the_router_snapshot_equals_the_state_from_the_whole_ledger() -> Result<
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_long_start_stores_a_snapshot_at_once() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let first = host().start_embedded(folder.path()).await?;
+    let events = json!([["emit", "a.out", "", { "count": 500 }]]);
+    for _ in 0..20 {
+        first.run(&events).await?;
+    }
+    first.stop().await?;
+    for derived in std::fs::read_dir(folder.path().join("home/derived"))? {
+        std::fs::remove_file(derived?.path().join("router"))?;
+    }
+    let second = host().start_embedded(folder.path()).await?;
+    assert_snapshot_matches_ledger(folder.path())?;
+    second.stop().await?;
+    Ok(())
+}

@@ -12,6 +12,7 @@ use crate::conformance::all;
 use crate::embedded::EmbeddedLedger;
 use crate::options::LedgerOptions;
 use crate::reader::LedgerReader;
+use crate::writer::SNAPSHOT_EVERY_BYTES;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_format::next_step::NextStep;
 use manes_format::record::{CallStatus, Envelope, Record, RecordKind};
@@ -216,6 +217,28 @@ async fn a_start_reads_only_records_since_the_last_snapshot() {
         read.iter().all(|read| read * 20 < whole),
         "{read:?} of {whole} bytes"
     );
+}
+
+#[tokio::test]
+async fn the_blocks_of_killed_hosts_count_towards_the_next_snapshot() {
+    const BODY_BYTES: usize = 16 << 10;
+    const LIVES: usize = 8;
+    let place = Place::new();
+    let open = || {
+        let options = LedgerOptions {
+            stores_derived_files: true,
+            ..quiet()
+        };
+        place.open_with(options).unwrap()
+    };
+    for _ in 0..LIVES {
+        let ledger = open();
+        let record = crate::conformance::record(0, &[0; BODY_BYTES]);
+        let count = SNAPSHOT_EVERY_BYTES as usize / BODY_BYTES / LIVES;
+        ledger.append(vec![record; count]).await.unwrap();
+        assert!(!derived(&place, &ledger).join("chain").exists());
+    }
+    assert!(derived(&place, &open()).join("chain").exists());
 }
 
 pub(super) fn derived(place: &Place, ledger: &dyn Ledger) -> PathBuf {

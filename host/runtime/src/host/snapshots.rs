@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 
 /// Number of records after which the host stores a new snapshot for its next start. After a crash,
-/// a start reads at most this many records, which takes a fraction of a second.
+/// a start reads about this many records, which takes a fraction of a second.
 const SNAPSHOT_INTERVAL: u64 = 100_000;
 /// Docker kills a container ten seconds after asking it to stop, and the ledger should be closed by then.
 const STOP_WAIT_MAX: Duration = Duration::from_secs(5);

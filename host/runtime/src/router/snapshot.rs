@@ -16,6 +16,8 @@ use serde::{Deserialize, Serialize};
 const WINDOW: usize = 1024;
 /// A queue often lacks only a few events, and further entries would be read in vain.
 const REFILL: usize = 64;
+/// A start that has read this many records stores a snapshot, because its host may be killed before the next one is due.
+const LONG_START: u64 = 10_000;
 /// Name of the stored snapshot.
 const NAME: &str = "router";
 
@@ -72,18 +74,33 @@ impl RouterSnapshot {
     /// # Errors
     /// The ledger is damaged, or the disk cannot be read.
     pub fn read(records: &impl Records) -> Result<Self, LedgerError> {
+        let mut past = Self::stored_or_empty(records);
+        past.read_new(records)?;
+        Ok(past)
+    }
+
+    /// Like [`Self::read`], for the host that writes the ledger.
+    pub(super) fn read_at_start(records: &impl Records) -> Result<Self, LedgerError> {
+        let mut past = Self::stored_or_empty(records);
+        let covered = past.state.next;
+        past.read_new(records)?;
+        if past.state.next >= covered + LONG_START {
+            past.store(records);
+        }
+        Ok(past)
+    }
+
+    fn stored_or_empty(records: &impl Records) -> Self {
         let stored = records
             .derived()
             .and_then(|derived| derived.load::<Self>(NAME));
-        let mut past = match stored {
+        match stored {
             Some(snapshot) if snapshot.fits(records) => snapshot,
             _ => Self {
                 state: RouterState::new(records.id(), Vec::new()),
                 last: Digest::default(),
             },
-        };
-        past.read_new(records)?;
-        Ok(past)
+        }
     }
 
     /// Stores the snapshot for the next start, if the ledger has a folder for it.

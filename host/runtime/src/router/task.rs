@@ -178,7 +178,7 @@ pub async fn start(
     context: HostContext,
     results: Vec<Pattern>,
 ) -> Result<RouterHandle, RouterError> {
-    let mut state = RouterSnapshot::read(&context.ledger)?.into_state();
+    let mut state = RouterSnapshot::read_at_start(&context.ledger)?.into_state();
     let open = state.begin().map_err(RouterError::Backlog)?;
     state.results = results;
     let past = state.next;
