@@ -63,13 +63,16 @@ def delays(site_packages: Path, distributions: Iterable[str]) -> list[str]:
     for name in _names(distributions):
         # `obstacles` reports an invalid version.
         with contextlib.suppress(Unavailable):
-            releases += map(successors.of, filter(None, [installed(site_packages, name)]))
-    missing = [release for release, place in _places(releases, site_packages).items() if not place.has(release)]
+            releases += filter(None, [installed(site_packages, name)])
+    notes = {successors.of(old): f" (in place of your {old.version})" for old in releases if successors.of(old) != old}
+    places = _places([*map(successors.of, releases)], site_packages)
+    missing = [release for release, place in places.items() if not place.has(release)]
     if not missing:
         return []
     compilers = "Rust and zig" if any(needs_zig(each.recipe) for each in missing) else "Rust"
+    listed = ", ".join(f"{release}{notes.get(release, '')}" for release in missing)
     warning = (
-        f"no prebuilt extension is installed for {', '.join(map(str, missing))}, so the first build needs {compilers} "
+        f"no prebuilt extension is installed for {listed}, so the first build needs {compilers} "
         f"and can take many minutes. To avoid that, install {store.PACKAGE}[pinned], and loosen any pins that "
         "conflict with it (docs/languages/python-extensions.md#without-a-compiler)"
     )

@@ -179,7 +179,8 @@ def test_all_obstacles_are_named_without_a_build() -> None:
     assert "jiter has the invalid version" in version
     assert "cannot build rpds-py 1.0, xxhash 3.6.0 for WASI: Rust is not installed" in rust
     assert "cannot build xxhash 3.6.0 for" in zig and "manes setup zig" in zig
-    assert "for rpds-py 1.0, xxhash 3.6.0, so the first build needs Rust and zig" in delays(SITE, KNOWN)[0]
+    [delay] = delays(SITE, KNOWN)
+    assert "for rpds-py 1.0, xxhash 3.6.0 (in place of your 3.0.0), so the first build needs Rust and zig" in delay
     assert not Path("home").exists()
 
 

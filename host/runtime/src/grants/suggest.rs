@@ -42,7 +42,7 @@ impl AgentNeeds {
         let had = self.body.as_ref().map(|body| text::lines(&body.grants));
         let had = had.unwrap_or_default();
         let mut comment = format!(
-            "\n# Some calls of {name} were denied. If you want to allow them, add these grants to its section:\n"
+            "\n# Some calls of {name} were denied. To allow them, put these lines into its section, which can contain each key only once:\n"
         );
         for (key, grants) in &self.denied {
             let start = format!("{key} = [");

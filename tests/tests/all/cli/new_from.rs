@@ -55,7 +55,7 @@ fn the_flag_selects_the_native_mode_and_drops_what_concerns_the_sandbox() {
 
 #[test]
 fn a_version_without_a_prebuilt_extension_is_named_before_the_first_build() {
-    let desk = project("import jiter\ndef answer(text):\n    return text\n");
+    let desk = project("import jiter, orjson\ndef answer(text):\n    return text\n");
     let venv = desk.folder().join(".venv");
     for (name, text) in [
         ("jiter/__init__.py", ""),
@@ -64,6 +64,12 @@ fn a_version_without_a_prebuilt_extension_is_named_before_the_first_build() {
             "jiter-0.12.99.dist-info/METADATA",
             "Name: jiter\nVersion: 0.12.99\n",
         ),
+        ("orjson/__init__.py", ""),
+        ("orjson-3.9.0.dist-info/RECORD", "orjson/__init__.py,,\n"),
+        (
+            "orjson-3.9.0.dist-info/METADATA",
+            "Name: orjson\nVersion: 3.9.0\n",
+        ),
     ] {
         let file = venv.join("lib/python3.11/site-packages").join(name);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
@@ -71,7 +77,7 @@ fn a_version_without_a_prebuilt_extension_is_named_before_the_first_build() {
     }
     fs::write(venv.join("pyvenv.cfg"), "").unwrap();
     let said = new(&desk).ok().stderr;
-    let warning = "warning: no prebuilt extension is installed for jiter 0.12.99";
+    let warning = "warning: no prebuilt extension is installed for jiter 0.12.99, orjson 3.13.0 (in place of your 3.9.0)";
     assert!(said.contains(warning), "{said}");
     fs::remove_file(desk.manifest()).unwrap();
     assert_eq!(new(&desk).arg("--native").json()["warnings"], json!([]));

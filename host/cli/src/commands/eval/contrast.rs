@@ -105,6 +105,19 @@ mod tests {
     }
 
     #[test]
+    fn further_changed_fields_are_counted() {
+        let values = |n: u8| json!({ "a": n, "b": n, "c": n, "d": n, "e": n });
+        let action = json!({
+            "target": "pay", "approval": false, "change": "changed", "before": values(1), "after": values(2),
+            "fields": ["a", "b", "c", "d", "e"], "reworded": [],
+        });
+        assert_eq!(
+            fields(&serde_json::from_value(action).unwrap()),
+            ["a: 1 → 2", "b: 1 → 2", "c: 1 → 2", "and 2 more, see --json"]
+        );
+    }
+
+    #[test]
     fn a_changed_value_comes_before_a_reworded_text() {
         let old = json!([{ "text": "Hello there" }, { "text": "pay 40" }]);
         let new = json!([{ "text": "Hi there" }, { "text": "pay 400" }]);
