@@ -1,11 +1,13 @@
 """An MCP server whose tools ask people, in the older and in the newer version of the protocol.
 
-It notes in the file `log` when a tool begins and when it acts.
+It notes in the file `log` when a tool begins and when it acts. If the file `overlap` exists, a call of the older
+version asks only after a second call has begun.
 """
 
 import json
 import os
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
@@ -45,6 +47,8 @@ def booked(note: str, answer: Json) -> Json:
 def ask_in_request(note: str, question: Json) -> Json:
     log("begin")
     Path(f"{note}.pid").write_text(str(os.getpid()))
+    while Path("overlap").exists() and Path("log").read_text().count("begin") < 2:
+        time.sleep(0.01)
     send(id="question", **question)
     answer = json.loads(input())
     return booked(note, answer["result"]) if "result" in answer else {"error": answer["error"]}

@@ -102,6 +102,7 @@ fn a_forgotten_write_begins_again_only_with_permission() {
 #[test]
 fn calls_beside_each_other_get_their_own_answers() {
     let desk = inn("", &format!("{LEGACY}\nreads = ['*']"));
+    std::fs::write(desk.folder().join("overlap"), "").unwrap();
     let _up = desk.up();
     let steps = json!([
         ["tool", "inn/book", "ada"],
@@ -116,7 +117,9 @@ fn calls_beside_each_other_get_their_own_answers() {
         results(&desk, &answer(&desk, &["no", "--reason", "ill"]).json()),
         [BOOKED, declined]
     );
-    assert_eq!(log(&desk), "begin begin accept decline ");
+    // The second read begins again if the attempt began to wait before its question arrived.
+    let acted = log(&desk).replace("accept begin", "accept");
+    assert_eq!(acted, "begin begin accept decline ");
 }
 
 #[test]
