@@ -103,6 +103,15 @@ fn an_agent_with_one_attempt_at_a_time_can_ask_itself() {
 
 #[test]
 fn the_time_at_which_tasks_end_does_not_change_the_result() {
+    tasks_end_at_random_times(3);
+}
+
+#[test]
+fn fifty_orders_in_which_tasks_end_give_one_result() {
+    tasks_end_at_random_times(50);
+}
+
+fn tasks_end_at_random_times(rounds: usize) {
     let desk = desk(&["ask", "one"]);
     let mut seed = Seed::new(20);
     let tasks: Value = (0..100)
@@ -110,7 +119,7 @@ fn the_time_at_which_tasks_end_does_not_change_the_result() {
         .collect();
     let host = desk.up();
     let mut results = Vec::new();
-    for _ in 0..50 {
+    for _ in 0..rounds {
         let delays: Value = (0..100).map(|_| json!(seed.below(30))).collect();
         results.push(ask(&desk, &json!({ "ask": tasks, "delays": delays })));
     }

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 /// Longest time that one command may take. It is long enough for a loaded machine, and not a
 /// promise of speed.
 const DEADLINE: Duration = Duration::from_secs(600);
-/// Pause between two checks of [`until`].
+/// Shortest pause between two checks of [`until`].
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Polls `fact` until it returns a value. `what` names the value in the error after the deadline.
@@ -23,13 +23,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
     reason = "the deadline of a wait for another process"
 )]
 pub(crate) fn until<T>(what: &str, mut fact: impl FnMut() -> Option<T>) -> T {
-    let end = Instant::now() + DEADLINE;
+    let start = Instant::now();
     loop {
+        let before = start.elapsed();
         if let Some(found) = fact() {
             return found;
         }
-        assert!(Instant::now() < end, "{what}: not within {DEADLINE:?}");
-        std::thread::sleep(POLL_INTERVAL);
+        let waited = start.elapsed();
+        assert!(waited < DEADLINE, "{what}: not within {DEADLINE:?}");
+        // A check often starts a command, and would otherwise occupy a core throughout a long wait.
+        let pause = (waited.saturating_sub(before) * 4).min(before / 4);
+        std::thread::sleep(pause.max(POLL_INTERVAL));
     }
 }
 

@@ -195,11 +195,21 @@ fn no_trace(desk: &Desk, log: &str) {
 
 #[test]
 fn a_hundred_users_at_once_send_only_their_own_credentials() {
+    users_call_at_once(100);
+}
+
+#[test]
+fn ten_users_at_once_send_only_their_own_credentials() {
+    users_call_at_once(10);
+}
+
+fn users_call_at_once(users: usize) {
+    let calls = 6 * users;
     let world = World::new();
     let desk = world.desk(&world.address(), "");
     let up = desk.up();
     std::thread::scope(|scope| {
-        for user in (0..100).map(|number| format!("u{number}")) {
+        for user in (0..users).map(|number| format!("u{number}")) {
             let (events, control) = (world.events(&user), &up.control);
             scope.spawn(move || {
                 // The tools are called twice, so that their caches and connections are used again.
@@ -214,9 +224,9 @@ fn a_hundred_users_at_once_send_only_their_own_credentials() {
     });
     until("all calls", || {
         std::thread::sleep(Duration::from_millis(200));
-        (world.checked_calls() >= 600).then_some(())
+        (world.checked_calls() >= calls).then_some(())
     });
-    assert_eq!((dead_letters(&desk), world.checked_calls()), (0, 600));
+    assert_eq!((dead_letters(&desk), world.checked_calls()), (0, calls));
     no_trace(&desk, &up.terminate().stderr);
 }
 

@@ -7,7 +7,15 @@ use std::time::Duration;
 
 #[test]
 fn two_hundred_users_chat_at_once_within_their_own_memories_and_budgets() {
-    const USERS: usize = 200;
+    chat_at_once::<200>();
+}
+
+#[test]
+fn ten_users_chat_at_once_within_their_own_memories_and_budgets() {
+    chat_at_once::<10>();
+}
+
+fn chat_at_once<const USERS: usize>() {
     let arrived = Counter::default();
     let model = Mock::new(move |request| {
         arrived.add().reach(USERS);

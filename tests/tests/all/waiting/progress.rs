@@ -6,7 +6,7 @@ use crate::users::{listed, manes};
 use serde_json::json;
 
 /// These rounds take more than half of the default fuel.
-const ROUNDS: u64 = 1_000_000_000;
+const ROUNDS: u64 = 640_000;
 
 #[test]
 fn only_a_new_result_renews_the_fuel_and_only_its_default() {
@@ -22,9 +22,9 @@ fn only_a_new_result_renews_the_fuel_and_only_its_default() {
         ]);
         let steps = json!([
             ["blocking-ask", "a"],
-            ["compute", ROUNDS],
+            ["fill", ROUNDS],
             ["blocking-ask", second],
-            ["compute", ROUNDS]
+            ["fill", ROUNDS]
         ]);
         manes(&desk, &format!("run go {steps}")).exits(if status == "done" { 0 } else { 3 });
         let flow = listed(&desk, "flows", "flow").remove(0);
