@@ -106,8 +106,8 @@ pub struct AgentSection {
     #[schemars(extend("examples" = [["hello.greeted"]]))]
     pub publish: Vec<PublishGrant>,
     /// HTTP requests that are allowed: `METHOD [SCHEME://]HOST[:PORT]/PATH`. The method `*` matches every method. `*.`
-    /// before a host matches all its subdomains. A path matches itself and all paths below it. A path that ends in `/`
-    /// matches only the paths below it. Without a scheme, both http and https are allowed.
+    /// before a host matches all its subdomains. A path matches itself and all paths below it. The path `/v1/`
+    /// does not match `/v1`. Without a scheme, both http and https are allowed.
     /// [Conditions](rules.md#conditions) can follow.
     #[serde(default)]
     #[schemars(extend("examples" = [["GET api.example.com/v1/"], [{ "request": "POST api.example.com/v1/", "on-unknown": "ask" }]]))]
