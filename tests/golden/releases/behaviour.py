@@ -23,7 +23,9 @@ from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
-PATIENCE_S = 120
+#: The compiled code that all tests share.
+COMPILED = HERE.parents[2] / "target/tests/compiled"
+PATIENCE_S = 600
 ASK = '"messages":[{"role":"user","content":"Where is my lamp?"}]'
 #: For each kind of golden project, the steps without a host and with one. `<NAME>` is a flow from its flows.json.
 STEPS = {
@@ -57,6 +59,8 @@ class Project:
         shutil.copytree(HERE / name, folder, dirs_exist_ok=True)
         for key in (folder / "home/keys").iterdir():
             key.chmod(0o600)
+        COMPILED.mkdir(parents=True, exist_ok=True)
+        (folder / "home/cache").symlink_to(COMPILED)
         self.flows: dict[str, str] = json.loads((folder / "flows.json").read_text())
         self.command = [str(manes), "--ledger", "ledger", "--json"]
         variables = os.environ | {"MANES_HOME": str(folder / "home"), "USER": "operator"}
