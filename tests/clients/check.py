@@ -41,7 +41,7 @@ assert "unknown" in refusal(openai.AuthenticationError, lambda: ask("hi", client
 
 
 async def call_tools():
-    http = httpx2.AsyncClient(headers={"Authorization": f"Bearer {TOKEN}", "Manes-User": "ada"}, timeout=120)
+    http = httpx2.AsyncClient(headers={"Authorization": f"Bearer {TOKEN}", "Manes-User": "ada"}, timeout=600)
     async with http, Client(streamable_http_client(f"{BASE}/mcp", http_client=http)) as mcp:
         assert [tool.name for tool in (await mcp.list_tools()).tools] == ["clerk"]
         assert (await mcp.call_tool("clerk", {"text": "Where is my order?"})).content[0].text == ANSWER

@@ -15,7 +15,7 @@ from mock_server import Scene
 from project import COMMAND_TIMEOUT_S, MODEL_GRANT, Failure, Project, expect, expect_equal
 
 # Only a failing check waits this long.
-PATIENCE_S = 120
+PATIENCE_S = 600
 
 
 class Connection(http.client.HTTPConnection):

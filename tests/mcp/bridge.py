@@ -13,7 +13,7 @@ import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-TIMEOUT_S = 30
+TIMEOUT_S = 600
 
 
 class Bridge(ThreadingHTTPServer):

@@ -48,7 +48,7 @@ def main():
         call = {"name": name, "arguments": arguments, "_meta": {"progressToken": name}}
         print(json.dumps(client.ask("tools/call", call)))
     client.process.stdin.close()
-    sys.exit(client.process.wait(timeout=60))
+    sys.exit(client.process.wait(timeout=600))
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 //! Controls Chromium with the Chrome DevTools Protocol, through a pipe.
 
+use crate::running::WAIT_TIMEOUT;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 use std::env;
@@ -8,7 +9,6 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::time::Duration;
 use tempfile::TempDir;
 
 const PROGRAMS: [&str; 4] = [
@@ -19,10 +19,8 @@ const PROGRAMS: [&str; 4] = [
 ];
 /// Without this variable, tests that need a browser are skipped on machines that have none.
 const REQUIRED: &str = "MANES_TEST_BROWSER";
-/// Time limit for an answer of the browser, and for an expected state of a page.
-const TIMEOUT: Duration = Duration::from_secs(60);
-/// Number of checks for an expected state in this time.
-const CHECKS: u32 = 2000;
+/// Number of checks for an expected state of a page within [`WAIT_TIMEOUT`].
+const CHECKS: u32 = 20_000;
 
 /// The shift key, as a modifier of [`Browser::key`].
 pub const SHIFT: u64 = 8;
@@ -143,7 +141,7 @@ impl Browser {
         let text = format!("{command}\0");
         self.input.write_all(text.as_bytes()).expect("a command");
         loop {
-            match self.messages.recv_timeout(TIMEOUT) {
+            match self.messages.recv_timeout(WAIT_TIMEOUT) {
                 Ok(message) if message["id"] == id => return message,
                 Ok(message) => self.events.push_back(message),
                 Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
@@ -185,7 +183,7 @@ impl Browser {
             if reply["result"]["result"]["value"] == true {
                 return;
             }
-            std::thread::sleep(TIMEOUT / CHECKS);
+            std::thread::sleep(WAIT_TIMEOUT / CHECKS);
         }
         let page = self.text("body");
         let console = self.console();

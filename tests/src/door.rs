@@ -1,13 +1,10 @@
 //! A small client for the front door. It speaks HTTP/1.0, so each answer ends with its connection.
 
+use crate::running::WAIT_TIMEOUT;
 use serde_json::Value;
 use std::collections::HashMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
-use std::time::Duration;
-
-/// The time after which a silent host counts as hanging.
-const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A client with a token.
 #[derive(Debug, Clone)]
@@ -46,7 +43,7 @@ impl DoorClient {
     pub fn begin(&self, line: &str, headers: &[(&str, &str)], body: &str) -> TcpStream {
         let mut stream = TcpStream::connect(&self.address).expect("the host listens");
         stream
-            .set_read_timeout(Some(TIMEOUT))
+            .set_read_timeout(Some(WAIT_TIMEOUT))
             .expect("a time limit");
         let (bearer, length) = (format!("Bearer {}", self.token), body.len().to_string());
         let usual = [

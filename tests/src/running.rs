@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The timeout of every wait. A flow that takes this long hangs.
+/// The timeout of every wait in the tests. Whatever takes this long hangs, even on a busy machine.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A running host and its ledger. The ledger can still be read after the host has stopped.

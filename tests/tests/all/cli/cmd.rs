@@ -2,6 +2,7 @@
 
 use super::desk::Desk;
 pub(crate) use manes_tests::components::binary;
+use manes_tests::running::WAIT_TIMEOUT;
 use serde_json::Value;
 use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader, Read, Write as _};
@@ -11,9 +12,6 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
-/// Longest time that one command may take. It is long enough for a loaded machine, and not a
-/// promise of speed.
-const DEADLINE: Duration = Duration::from_secs(600);
 /// Shortest pause between two checks of [`until`].
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -30,7 +28,7 @@ pub(crate) fn until<T>(what: &str, mut fact: impl FnMut() -> Option<T>) -> T {
             return found;
         }
         let waited = start.elapsed();
-        assert!(waited < DEADLINE, "{what}: not within {DEADLINE:?}");
+        assert!(waited < WAIT_TIMEOUT, "{what}: not within {WAIT_TIMEOUT:?}");
         // A check often starts a command, and would otherwise occupy a core throughout a long wait.
         let pause = (waited.saturating_sub(before) * 4).min(before / 4);
         std::thread::sleep(pause.max(POLL_INTERVAL));
@@ -302,7 +300,7 @@ impl Running {
     /// The next line of standard output.
     #[track_caller]
     pub(crate) fn line(&mut self) -> String {
-        match self.out.recv_timeout(DEADLINE) {
+        match self.out.recv_timeout(WAIT_TIMEOUT) {
             Ok(line) => line,
             Err(_) => {
                 let _gone = self.child.kill();

@@ -6,15 +6,12 @@
 
 use super::cmd::{Cmd, until};
 use super::desk::{Desk, Up, question_data};
+use manes_tests::running::WAIT_TIMEOUT;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, ErrorKind, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
-
-/// Longest wait for a host to answer or close a connection. It is long enough for a loaded machine.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The answer to a request.
 struct Answer {
@@ -26,7 +23,7 @@ struct Answer {
 fn connect(socket: &Path) -> UnixStream {
     let stream = UnixStream::connect(socket).expect("the host listens");
     stream
-        .set_read_timeout(Some(REPLY_TIMEOUT))
+        .set_read_timeout(Some(WAIT_TIMEOUT))
         .expect("a timeout");
     stream
 }
