@@ -75,11 +75,20 @@ async fn fill(host: &Host, disk: &SimDisk) -> Result<Vec<SubmissionReceipt>> {
 
 #[test]
 fn a_full_disk_refuses_new_events_and_the_host_resumes_when_there_is_space() -> Result<()> {
+    resumes_after(Duration::from_secs(40))
+}
+
+#[test]
+fn a_host_resumes_after_an_hour_on_a_full_disk() -> Result<()> {
+    resumes_after(Duration::from_secs(3_600))
+}
+
+fn resumes_after(full_for: Duration) -> Result<()> {
     on_a_machine(async |machine, disk, network| {
         let (host, ledger) = start(&machine, &disk, &network).await?;
         let submitted = fill(&host, &disk).await?;
         // Longer than any deadline, but waiting for space does not count against the agents.
-        tokio::time::sleep(Duration::from_secs(3_600)).await;
+        tokio::time::sleep(full_for).await;
         ensure!(
             ledger.is_stuck() && !submitted.is_empty(),
             "no work waits for space"

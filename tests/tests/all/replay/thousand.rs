@@ -11,8 +11,6 @@ use manes_tests::{RunningHost, TestHost, TestServer, replay};
 use serde_json::{Value, json};
 use std::path::Path;
 
-/// Number of activations of the `worker` agent.
-const ACTIVATIONS: usize = 1_000;
 /// Number of scripts in one event of the `dispatch` agent.
 const BATCH: usize = 250;
 
@@ -59,8 +57,7 @@ async fn host(folder: &Path, server: &TestServer) -> Result<RunningHost> {
         .await
 }
 
-async fn record(host: &RunningHost, server: &str) -> Result<Vec<FlowRecord>> {
-    let scripts = mix::scripts(ACTIVATIONS, 0x4d61_6e65, server);
+async fn record(host: &RunningHost, scripts: &[Value]) -> Result<Vec<FlowRecord>> {
     let mut flows = Vec::new();
     for batch in scripts.chunks(BATCH) {
         let hand_out = json!([["emit-scripts", "work.do", batch]]);
@@ -86,11 +83,22 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thousand_activations_replay_with_nothing_but_a_copy_of_the_ledger() -> Result<()> {
+    record_and_replay(1_000).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_operation_replays_with_nothing_but_a_copy_of_the_ledger() -> Result<()> {
+    record_and_replay(110).await
+}
+
+/// The `worker` agent runs one script in each of its `activations`.
+async fn record_and_replay(activations: usize) -> Result<()> {
     let here = tempfile::tempdir()?;
     let elsewhere = tempfile::tempdir()?;
     let server = TestServer::start().await?;
     let host = host(here.path(), &server).await?;
-    let recorded = record(&host, &server.url("")).await?;
+    let scripts = mix::scripts(activations, 0x4d61_6e65, &server.url(""));
+    let recorded = record(&host, &scripts).await?;
 
     let mut coverage = Coverage::default();
     recorded.iter().for_each(|flow| coverage.add(flow));
@@ -140,7 +148,7 @@ async fn a_thousand_activations_replay_with_nothing_but_a_copy_of_the_ledger() -
         }
     }
     ensure!(
-        replayed == ACTIVATIONS as u64,
+        replayed == activations as u64,
         "{replayed} activations were replayed"
     );
     Ok(())
