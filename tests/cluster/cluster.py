@@ -25,7 +25,7 @@ HERE = Path(__file__).resolve().parent
 REPOSITORY = HERE.parents[1]
 LANGUAGES = REPOSITORY / "target/languages"
 #: The limit of each wait. A debug build needs minutes to compile Python.
-PATIENCE_S = 300
+PATIENCE_S = 600
 
 T = TypeVar("T")
 

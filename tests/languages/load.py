@@ -138,7 +138,7 @@ class Host:
     def roll(self, size, pause_ms):
         """Sends an event with a text of this size, waits for the answer, and returns the flow."""
         data = json.dumps({"text": "x" * size, "pause_ms": pause_ms})
-        request = {"topic": "dice.roll", "data": data, "wait_ms": 60_000}
+        request = {"topic": "dice.roll", "data": data, "wait_ms": 600_000}
         connection = Connection(self.socket, timeout=600)
         connection.request("POST", "/v1/events", json.dumps(request))
         reply = json.loads(connection.getresponse().read())

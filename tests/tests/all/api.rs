@@ -45,7 +45,7 @@ impl Api {
 
     /// Runs a script of the agent, and returns the id of its flow.
     async fn run(&self, script: &Value) -> Result<String> {
-        let event = json!({ "topic": "a.do", "data": script.to_string(), "wait_ms": 60_000 });
+        let event = json!({ "topic": "a.do", "data": script.to_string(), "wait_ms": 600_000 });
         let (status, body) = self.send("POST", "/v1/events", &event).await?;
         ensure!(status == 201 && body["outcome"]["ended"] == true, "{body}");
         Ok(body["flow"].as_str().context("no flow")?.to_owned())

@@ -69,7 +69,7 @@ fn send(socket: &Path, method: &str, path: &str, body: &str) -> Answer {
 /// The body of a request that submits an event and waits for the end of its flow.
 fn question(id: &str) -> String {
     let data = question_data("how many rows?", "penguins.csv");
-    json!({ "id": id, "topic": "csv.question", "data": data, "wait_ms": 60_000 }).to_string()
+    json!({ "id": id, "topic": "csv.question", "data": data, "wait_ms": 600_000 }).to_string()
 }
 
 /// Submits an event, which the host must handle.

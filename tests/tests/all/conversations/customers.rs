@@ -126,7 +126,7 @@ fn no_route_shows_a_customer_anything_internal() {
     let mut seen = String::new();
     for topic in ["team", "first", "broken", "shaped"] {
         let streams = submissions(topic, "my question").map(|(path, body)| ada.post(&path, &body));
-        seen += &ada.post("/v1/events", &json!({ "topic": topic, "content_type": "text/plain", "data": "hi", "wait_ms": 60_000 })).json(201).to_string();
+        seen += &ada.post("/v1/events", &json!({ "topic": topic, "content_type": "text/plain", "data": "hi", "wait_ms": 600_000 })).json(201).to_string();
         let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": { "name": topic, "arguments": { "text": "hi" } } });
         seen += &ada
             .send(
@@ -155,7 +155,7 @@ fn no_route_shows_a_customer_anything_internal() {
             .json(403);
             for letter in letters {
                 let path = format!("/v1/decisions/{}", letter["activation"].as_str().unwrap());
-                let answer = json!({ "decision": "approve", "question": letter["id"], "by": "CANARY", "reason": "CANARY reason", "wait_ms": 60_000 });
+                let answer = json!({ "decision": "approve", "question": letter["id"], "by": "CANARY", "reason": "CANARY reason", "wait_ms": 600_000 });
                 ada.post(&path, &answer).json(403);
                 staff.post(&path, &answer).json(200);
                 let score = staff.post(

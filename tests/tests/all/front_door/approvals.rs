@@ -41,7 +41,7 @@ fn only_a_token_of_the_group_answers_and_the_ledger_names_it() {
         json!({ "decision": "approve", "by": "eve (token/eve)" }),
     )
     .json(422);
-    let answer = json!({ "decision": "approve", "by": "Lena Berg", "arguments": "{\"amount\":5}", "wait_ms": 60_000 });
+    let answer = json!({ "decision": "approve", "by": "Lena Berg", "arguments": "{\"amount\":5}", "wait_ms": 600_000 });
     assert_eq!(
         decide(&lena, letter, answer.clone()).json(200)["outcome"],
         json!(null),

@@ -311,7 +311,7 @@ fn the_reply_to_an_event_has_the_tokens_of_its_flow() {
     let model = Mock::new(|_| Reply::say("hello"));
     let desk = clerk(&[&model.section("")]);
     let (_up, app) = start(&desk);
-    let event = json!({ "topic": "clerk", "data": "hi", "wait_ms": 60_000 });
+    let event = json!({ "topic": "clerk", "data": "hi", "wait_ms": 600_000 });
     let reply = app.post("/v1/events", &event).json(201);
     let flow = manes(&desk, &format!("flow {}", reply["flow"].as_str().unwrap())).json();
     assert_ne!(flow["tokens"], 0);

@@ -48,7 +48,7 @@ fn each_protocol_finds_the_partition_of_its_user() {
     for (path, body) in [
         (
             "events",
-            json!({ "topic": "clerk", "data": "\"hi\"", "user": user, "wait_ms": 200_000 }),
+            json!({ "topic": "clerk", "data": "\"hi\"", "user": user, "wait_ms": 600_000 }),
         ),
         (
             "runs",

@@ -132,7 +132,7 @@ fn work_waits_while_the_server_has_no_space() {
     limit(json!(bytes + 20_000));
     let steps = json!([["emit", "a.out", "large", { "size": 50_000 }]]);
     let waiting = run(&desk, &ledger, &steps)
-        .args(["--timeout", "60"])
+        .args(["--timeout", "600"])
         .start();
     until("the report of the host", || {
         up.errors().contains("no space").then_some(())

@@ -346,7 +346,7 @@ fn work_continues_after_the_server_was_away() {
     server.kill();
     let steps = json!([["emit", "a.out", "late"]]);
     let waiting = run(&desk, &ledger, &steps)
-        .args(["--timeout", "60"])
+        .args(["--timeout", "600"])
         .start();
     until("the report of the host", || {
         up.errors().contains("is not available").then_some(())

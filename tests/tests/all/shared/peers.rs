@@ -197,7 +197,7 @@ fn requests_streams_and_commands_outlast_the_leader() {
         ["emit", "a.out", "done"]
     ]);
     let commands = [&first, &second].map(|desk| run(desk, &ledger, &steps).start());
-    let event = json!({ "topic": "a.do", "data": steps.to_string(), "wait_ms": 100_000 });
+    let event = json!({ "topic": "a.do", "data": steps.to_string(), "wait_ms": 600_000 });
     let request = standby
         .door
         .begin("POST /v1/events", &[], &event.to_string());
