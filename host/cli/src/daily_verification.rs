@@ -12,6 +12,7 @@ use manes_system::System;
 use rustix::process::{Pid, setpriority_process};
 use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
+use std::io::Read as _;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
@@ -74,15 +75,23 @@ pub(crate) async fn daily(global: &Global, ledger: LedgerId) -> Infallible {
     }
 }
 
+/// Ends this process when its input closes, which means that the host is gone. Otherwise a host that crashes again and again
+/// would leave one more verification behind with each start.
+pub(crate) fn end_with_host() {
+    std::thread::spawn(|| {
+        let _end = std::io::stdin().lock().read(&mut [0]);
+        std::process::exit(1)
+    });
+}
+
 async fn verify(global: &Global, ledger: &LedgerId) -> anyhow::Result<LastAudit> {
     let mut verify = Command::new(paths::own_executable()?);
     verify
-        .arg("verify")
-        .arg("--ledger")
+        .args(["verify", "--for-host", "--ledger"])
         .arg(paths::ledger(global))
-        .stdin(Stdio::null())
+        .stdin(Stdio::piped())
         .stdout(Stdio::null());
-    let child = verify
+    let mut child = verify
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
@@ -92,6 +101,8 @@ async fn verify(global: &Global, ledger: &LedgerId) -> anyhow::Result<LastAudit>
         .and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
     // If this fails, the process only competes with the host for the processor.
     let _priority = pid.map(|pid| setpriority_process(Some(pid), NICE));
+    // Waiting would close the input.
+    let _input = child.stdin.take();
     let output = child.wait_with_output().await?;
     let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
     let verified = LastAudit {

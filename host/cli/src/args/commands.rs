@@ -392,6 +392,9 @@ pub(crate) struct VerifyArgs {
     /// The ledger must have this id
     #[arg(long, value_name = "HEX")]
     pub(crate) ledger_id: Option<String>,
+    /// Stop when standard input closes. A host passes this to its daily verification
+    #[arg(long, hide = true)]
+    pub(crate) for_host: bool,
 }
 
 #[derive(Debug, Args)]

@@ -6,7 +6,7 @@ use crate::cluster::shared;
 use crate::exit::{self, CommandExit, coded, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{context, paths, render, service};
+use crate::{context, daily_verification, paths, render, service};
 use manes_format::checkpoint;
 use manes_format::ids::LedgerId;
 use manes_runtime::router::{OpenEvents, RouterSnapshot};
@@ -27,6 +27,9 @@ const PROGRESS_BLOCKS: u64 = 64;
 
 /// Audits the folder, or a flow file if there is one.
 pub(crate) async fn verify(global: &Global, args: &VerifyArgs) -> anyhow::Result<CommandExit> {
+    if args.for_host {
+        daily_verification::end_with_host();
+    }
     let ledger = args.ledger_id.as_deref().map(str::parse::<LedgerId>);
     let ledger = ledger
         .transpose()

@@ -1,10 +1,10 @@
 //! A separate process with limits compiles components. A component that costs too much is refused,
 //! and the host continues.
 
-use super::cmd::{Cmd, until};
+use super::cmd::Cmd;
 use super::desk::{Desk, Up};
+use super::helper::Helper;
 use manes_tests::{compile_bombs, components};
-use std::time::Duration;
 
 /// Starts a host with one agent `a`, and writes `bomb` to the file `bomb.wasm`.
 fn host(bomb: &[u8]) -> (Desk, Up) {
@@ -28,39 +28,6 @@ fn swap(desk: &Desk) -> Cmd {
 #[track_caller]
 fn assert_host_works(desk: &Desk) {
     Cmd::manes(desk).args(["run", "a.do", "[[\"now\"]]"]).ok();
-}
-
-/// The process that compiles for `host`. A host also starts other processes, such as `manes verify`.
-fn compiler_of(host: u32) -> Option<u32> {
-    let processes = std::fs::read_dir("/proc")
-        .expect("a list of processes")
-        .flatten();
-    let ids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    ids.filter(|id| status(*id).is_some_and(|status| status.parent == host))
-        .find(|id| is_compiling(*id))
-}
-
-/// True while a process runs `manes compile`. A process that has ended has no arguments.
-fn is_compiling(id: u32) -> bool {
-    std::fs::read(format!("/proc/{id}/cmdline"))
-        .is_ok_and(|arguments| arguments.starts_with(b"manes\0compile\0"))
-}
-
-struct Status {
-    parent: u32,
-    /// The processor time of all threads so far.
-    computed: Duration,
-}
-
-fn status(id: u32) -> Option<Status> {
-    let text = std::fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
-    // The process name ends at the last bracket and can contain spaces. proc(5) counts it as field 2.
-    let after_name = text.rsplit(')').next()?;
-    let field = |number: usize| after_name.split_whitespace().nth(number - 3)?.parse().ok();
-    Some(Status {
-        parent: field(4)?,
-        computed: Duration::from_millis(10) * (field(14)? + field(15)?),
-    })
 }
 
 #[test]
@@ -94,7 +61,7 @@ fn a_host_stops_while_a_component_is_compiled_and_the_compiler_stops_with_it() {
         // This compilation lasts until its limit. From 1 MiB on, the equal functions would come from a cache.
         let (desk, up) = host(&compile_bombs::nested_loops(100).expect("a component"));
         let swapping = swap(&desk).start();
-        let compiler = until("a process that compiles", || compiler_of(up.process()));
+        let compiler = Helper::of(&up, "compile");
         assert_host_works(&desk);
         match signal {
             "TERM" => assert_eq!(up.terminate().code, Some(0)),
@@ -102,12 +69,7 @@ fn a_host_stops_while_a_component_is_compiled_and_the_compiler_stops_with_it() {
             _ => up.kill(),
         }
         // A compiler without a host would also end at its limit, but only after much more work.
-        let computed = || status(compiler).map_or(Duration::ZERO, |status| status.computed);
-        let allowed = computed() + Duration::from_secs(3);
-        until("the end of the compiler", || {
-            assert!(computed() < allowed, "{signal}: the compiler continues");
-            (!is_compiling(compiler)).then_some(())
-        });
+        compiler.must_end(signal);
         let swapped = swapping.end("swap");
         assert_eq!(swapped.code, Some(1), "{signal}: {}", swapped.stderr);
         // A host that had waited for the compiler would give its verdict on the component.
