@@ -37,7 +37,9 @@ impl Delays {
             let span = attempt.ended_ns.saturating_sub(excess)..attempt.ended_ns;
             // The ledger does not say which group has run the attempt.
             let [heavy, light] = own.guests.each_ref().map(|clock| clock.during(&span));
-            (heavy.min(light), attempt.agent.as_str())
+            // An attempt also waits for other threads of the host, such as the writer of the ledger.
+            let host = own.host.during(&span);
+            (heavy.min(light).min(host), attempt.agent.as_str())
         });
         let (late, agent) = late.max().unwrap_or_default();
         let calm = calm
@@ -121,6 +123,11 @@ mod tests {
         assert!(over(&[&[thread(20, 80)][..]; 4]).is_empty());
         assert!(over(&[&[thread(5, 95); 8][..]; 4]).is_empty());
         assert!(over(&[&[], &[], &[], &[thread(10, 390)]]).is_empty());
+        let writer = ThreadTime {
+            group: None,
+            ..thread(10, 90)
+        };
+        assert!(over(&[&[writer][..]; 4]).is_empty());
     }
 
     #[test]
