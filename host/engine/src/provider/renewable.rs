@@ -4,10 +4,12 @@ use parking_lot::{Mutex, MutexGuard};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// The least time between two readings of the same kind.
 const PAUSE: Duration = Duration::from_secs(1);
+/// The longest wait of a request for a new value. It is long, because a command may ask a person to sign in.
+const WAIT_MAX: Duration = Duration::from_secs(600);
 /// The number of values that stay hidden in messages.
 const USED_MAX: usize = 16;
 
@@ -24,11 +26,11 @@ pub enum Reading {
 pub struct Renewable<T> {
     read: Arc<dyn Fn(Reading) -> Option<T> + Send + Sync>,
     /// The value, and the time at which its files were read.
-    known: Mutex<(Arc<T>, Instant)>,
+    known: Arc<Mutex<(Arc<T>, Instant)>>,
     /// The last values, the current one first. A server may still know an earlier one, and repeat it in an answer.
     used: Mutex<Vec<Arc<T>>>,
     /// The end of the last renewal. Requests that are refused together share one renewal.
-    renewed: tokio::sync::Mutex<Option<Instant>>,
+    renewed: Arc<tokio::sync::Mutex<Option<Instant>>>,
 }
 
 impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
@@ -37,8 +39,8 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
         Self {
             read: Arc::new(read),
             used: Mutex::default(),
-            known: Mutex::new((Arc::new(value), Instant::now())),
-            renewed: tokio::sync::Mutex::default(),
+            known: Arc::new(Mutex::new((Arc::new(value), Instant::now()))),
+            renewed: Arc::default(),
         }
     }
 
@@ -75,30 +77,84 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
 
     /// Reads the value again, because a server has `refused` it. Returns the new value if it differs.
     pub async fn renew(&self, refused: &T) -> Option<Arc<T>> {
-        let mut renewed = self.renewed.lock().await;
-        let is_recent = renewed.is_some_and(|at| at.elapsed() < PAUSE);
-        let (read, reading) = (
-            self.read.clone(),
-            if is_recent {
-                Reading::Files
-            } else {
-                Reading::All
-            },
-        );
-        if *self.get() == *refused {
-            if let Ok(Some(value)) = tokio::task::spawn_blocking(move || read(reading)).await {
-                *self.known() = (Arc::new(value), Instant::now());
-            }
-            if !is_recent {
-                *renewed = Some(Instant::now());
-            }
+        if timeout(WAIT_MAX, self.read_again(refused)).await.is_err() {
+            tracing::warn!(
+                "a server has refused a secret, and its `command` has given no new value for {} minutes; \
+                 if that process hangs, end it, so that the host can run it again",
+                WAIT_MAX.as_secs() / 60
+            );
         }
         Some(self.get()).filter(|now| **now != *refused)
+    }
+
+    /// A reading goes on if its request is cancelled, and later requests get its value.
+    async fn read_again(&self, refused: &T) {
+        let mut renewed = self.renewed.clone().lock_owned().await;
+        if *self.get() != *refused {
+            return;
+        }
+        let reading = match renewed.is_some_and(|at| at.elapsed() < PAUSE) {
+            true => Reading::Files,
+            false => Reading::All,
+        };
+        let (read, known) = (self.read.clone(), self.known.clone());
+        let storing = tokio::task::spawn_blocking(move || {
+            if let Some(value) = read(reading) {
+                *known.lock() = (Arc::new(value), Instant::now());
+            }
+            if reading == Reading::All {
+                *renewed = Some(Instant::now());
+            }
+        });
+        // After a panic, the last value stays.
+        drop(storing.await);
     }
 }
 
 impl<T> fmt::Debug for Renewable<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Renewable").finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::poll;
+    use std::sync::mpsc;
+    use std::task::Poll;
+
+    /// A value whose command waits for the next message.
+    fn slow() -> (mpsc::Sender<u8>, Renewable<u8>) {
+        let (print, printed) = mpsc::channel();
+        let printed = Mutex::new(printed);
+        let read = move |reading| match reading {
+            Reading::Files => None,
+            Reading::All => printed.lock().recv().ok(),
+        };
+        (print, Renewable::new(0, read))
+    }
+
+    #[tokio::test]
+    async fn cancelled_requests_share_one_command_and_keep_its_value() {
+        let (print, value) = slow();
+        for _ in 0..3 {
+            assert!(poll!(Box::pin(value.renew(&0))).is_pending());
+        }
+        (1..=4).for_each(|new| print.send(new).unwrap());
+        assert_eq!(value.renew(&0).await, Some(Arc::new(1)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn requests_stop_waiting_for_a_command_that_hangs() {
+        let (print, value) = slow();
+        for _ in 0..2 {
+            let mut request = Box::pin(value.renew(&0));
+            assert!(poll!(&mut request).is_pending());
+            tokio::time::advance(WAIT_MAX + PAUSE).await;
+            assert_eq!(poll!(request), Poll::Ready(None));
+        }
+        print.send(1).unwrap();
+        assert_eq!(value.renew(&0).await, Some(Arc::new(1)));
     }
 }
