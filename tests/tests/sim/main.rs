@@ -8,6 +8,7 @@
 //! [`manes_tests::sim`].
 
 mod cluster;
+mod deadlines;
 mod decisions;
 mod disks;
 mod forget;

@@ -21,6 +21,7 @@ mod pace;
 pub mod scope;
 mod served;
 mod stop;
+mod stopwatch;
 mod tasks;
 
 pub use body::unknown;
@@ -55,6 +56,7 @@ use manes_system::System;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 use std::sync::Arc;
+use stopwatch::Stopwatch;
 
 /// The size of an event's record without its topic and data: ids, times, hashes.
 const EVENT_OVERHEAD_BYTES: u64 = 512;
@@ -112,14 +114,7 @@ struct LiveJournal {
     origin: Option<FlowId>,
     /// The announced intents that are not durable yet. Their calls were not made.
     unmade: Vec<Digest>,
-    /// The time that does not count for the deadline, on the monotonic clock.
-    stuck_ns: u64,
-    /// The time at which this journal began.
-    began_ns: u64,
-    /// The time at which this attempt began to wait for the ledger, if it waits.
-    waits_since: Option<u64>,
-    /// The number of current waits that do not count for the deadline, and the time at which the first one began.
-    excused: Option<(u32, u64)>,
+    stopwatch: Stopwatch,
     /// The number of calls, including the calls of capabilities.
     calls: u64,
     recorded_bytes: u64,
@@ -199,10 +194,7 @@ impl Journal {
             answer: None,
             origin: None,
             unmade: Vec::new(),
-            stuck_ns: 0,
-            began_ns: system.clock.monotonic_ns(),
-            waits_since: None,
-            excused: None,
+            stopwatch: Stopwatch::new(system.clock.monotonic_ns()),
             earlier,
             calls: 0,
             recorded_bytes: 0,
@@ -261,10 +253,7 @@ impl Journal {
             answer,
             origin,
             unmade: Vec::new(),
-            stuck_ns: 0,
-            began_ns: system.clock.monotonic_ns(),
-            waits_since: None,
-            excused: None,
+            stopwatch: Stopwatch::new(system.clock.monotonic_ns()),
             earlier,
             calls: prefix.calls,
             recorded_bytes: prefix.recorded_bytes,

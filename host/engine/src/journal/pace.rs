@@ -1,6 +1,7 @@
 //! Lets an attempt wait for the ledger, and measures how long the ledger is stuck.
 
 use super::buffer::{PendingAppend, settled};
+use super::stopwatch::{Stopwatch, WaitId};
 use super::{Journal, LiveJournal};
 use crate::abort::AbortReason;
 use manes_ledger::LedgerError;
@@ -49,7 +50,13 @@ impl Journal {
             live.pieces.submit();
             Some(live.pieces.last())
         });
-        settled(last.ok_or(LedgerError::Closed)?).await
+        let (journal, last) = (self.clone(), last.ok_or(LedgerError::Closed)?);
+        // A server that does not read stops the polling of this future, and must not keep the wait open.
+        let waiting = tokio::spawn(async move {
+            let _wait = journal.begin_wait(STUCK);
+            settled(last).await
+        });
+        waiting.await.unwrap_or(Err(LedgerError::Closed))
     }
 
     /// Passes the collected records to the ledger if they are a complete piece. Before that, it
@@ -89,32 +96,14 @@ impl Journal {
     }
 
     async fn wait(&self, piece: Option<PendingAppend>) -> Result<(), AbortReason> {
-        let now = || self.system.clock.monotonic_ns();
-        let since = now();
-        self.with(|mode| mode.live().map(|live| live.waits_since = Some(since)));
+        let _wait = self.begin_wait(STUCK);
         let result = settled(piece).await;
-        let waited = now().saturating_sub(since);
-        self.with(|mode| {
-            if let Some(live) = mode.live() {
-                live.waits_since = None;
-                live.stuck_ns += if Duration::from_nanos(waited) < STUCK || live.excused.is_some() {
-                    0
-                } else {
-                    waited
-                };
-            }
-        });
         result.map_err(|error| AbortReason::Ledger(error.to_string()))
     }
 
     /// Waits for work that has a deadline of its own. This time does not count for the attempt's deadline.
     pub async fn without_deadline<T>(&self, work: impl Future<Output = T>) -> T {
-        let now = self.system.clock.monotonic_ns();
-        self.with(|mode| {
-            mode.live()
-                .map(|live| live.excused.get_or_insert((0, now)).0 += 1)
-        });
-        let _excused = ExcusedWait(self);
+        let _wait = self.begin_wait(Duration::ZERO);
         work.await
     }
 
@@ -122,46 +111,45 @@ impl Journal {
     /// or for a provider with its own deadline, or waits now.
     #[must_use]
     pub fn stuck(&self) -> Duration {
-        let now = self.system.clock.monotonic_ns();
-        let stuck = |live: &mut LiveJournal| {
-            let since = live.excused.map(|(_, since)| since).or(live.waits_since);
-            live.stuck_ns + since.map_or(0, |since| now.saturating_sub(since))
-        };
-        Duration::from_nanos(self.with(|mode| mode.live().map_or(0, stuck)))
+        let excused = self.with_stopwatch(|watch, now| watch.excused(now));
+        Duration::from_nanos(excused.unwrap_or_default())
     }
 
     /// Lets none of the time so far count for the deadline.
     pub(crate) fn renew_deadline(&self) {
-        let now = self.system.clock.monotonic_ns();
+        self.with_stopwatch(|watch, now| watch.set_back(0, now));
+    }
+
+    /// Begins a wait that does not count for the deadline if it takes at least `shortest`.
+    fn begin_wait(&self, shortest: Duration) -> Option<OpenWait<'_>> {
+        self.with_stopwatch(|watch, now| OpenWait {
+            journal: self,
+            id: watch.begin_wait(now),
+            excused_from: Duration::from_nanos(now) + shortest,
+        })
+    }
+
+    /// Returns `None` in a replay, which has no deadline.
+    fn with_stopwatch<T>(&self, work: impl FnOnce(&mut Stopwatch, u64) -> T) -> Option<T> {
         self.with(|mode| {
-            if let Some(live) = mode.live() {
-                // An open wait adds its own time when it ends.
-                let until = live
-                    .excused
-                    .map(|(_, since)| since)
-                    .or(live.waits_since)
-                    .unwrap_or(now);
-                live.stuck_ns = live.stuck_ns.max(until.saturating_sub(live.began_ns));
-            }
-        });
+            let watch = &mut mode.live()?.stopwatch;
+            Some(work(watch, self.system.clock.monotonic_ns()))
+        })
     }
 }
 
-/// Ends a wait of [`Journal::without_deadline`] when it is dropped.
-struct ExcusedWait<'a>(&'a Journal);
+/// Ends a wait when it is dropped, which also happens if the guest cancels its call.
+struct OpenWait<'a> {
+    journal: &'a Journal,
+    id: WaitId,
+    /// The wait is excused if it lasts until this time on the monotonic clock.
+    excused_from: Duration,
+}
 
-impl Drop for ExcusedWait<'_> {
+impl Drop for OpenWait<'_> {
     fn drop(&mut self) {
-        let now = self.0.system.clock.monotonic_ns();
-        self.0.with(|mode| {
-            let Some(live) = mode.live() else { return };
-            live.excused = match live.excused {
-                Some((waits @ 2.., since)) => Some((waits - 1, since)),
-                last => {
-                    live.stuck_ns += last.map_or(0, |(_, since)| now.saturating_sub(since));
-                    None
-                }
-            };
+        self.journal.with_stopwatch(|watch, now| {
+            watch.end_wait(self.id, Duration::from_nanos(now) >= self.excused_from, now);
         });
     }
 }
