@@ -117,6 +117,17 @@ def cargo_test(totals: Totals, targets: list[str], filters: list[str], folder: P
     totals.is_ok &= cargo.returncode == 0
 
 
+def untested_guests() -> list[str]:
+    """The options that spare cargo a native build of the guests whose sources mention neither a test nor an example."""
+    command = ["cargo", "metadata", "--no-deps", "--format-version=1"]
+    options = []
+    for package in json.loads(subprocess.check_output(command, cwd=ROOT / "guests"))["packages"]:
+        sources = Path(package["manifest_path"]).parent.rglob("*.rs")
+        if not any(re.search(rb"#!?\[.*(test|doc\b|path)|```", source.read_bytes()) for source in sources):
+            options += ["--exclude", package["name"]]
+    return options
+
+
 def python_test(totals: Totals, folder: Path) -> None:
     with contextlib.chdir(folder):
         result = unittest.TextTestRunner(verbosity=0).run(unittest.TestLoader().discover("."))
@@ -163,7 +174,7 @@ def main() -> None:
     with tempfile.NamedTemporaryFile("r") as notes:
         os.environ["MANES_TEST_SKIPPED"] = notes.name
         if has_all:
-            cargo_test(totals, [], [], ROOT / "guests")
+            cargo_test(totals, untested_guests(), [], ROOT / "guests")
             python_test(totals, ROOT / "tests/verifier")
         if shutil.which("cargo-nextest"):
             nextest(totals, in_part(totals, filters))

@@ -30,7 +30,7 @@ pub(crate) fn until<T>(what: &str, mut fact: impl FnMut() -> Option<T>) -> T {
         let waited = start.elapsed();
         assert!(waited < WAIT_TIMEOUT, "{what}: not within {WAIT_TIMEOUT:?}");
         // A check often starts a command, and would otherwise occupy a core throughout a long wait.
-        let pause = (waited.saturating_sub(before) * 4).min(before / 4);
+        let pause = (waited.saturating_sub(before) * 20).min(before / 4);
         std::thread::sleep(pause.max(POLL_INTERVAL));
     }
 }
