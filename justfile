@@ -51,8 +51,8 @@ test-portable *FILTERS: build-tests
     MANES_TEST_PORTABLE=1 python3 tests/run.py "$@"
 
 # Build the host, its tests and their components, without running them.
-build-tests: fixtures
-    cargo build {{workspace}} {{programs}} --bin embed-example --tests
+build-tests:
+    tests/build.sh
 
 # Run clippy on the host.
 check:
