@@ -38,7 +38,7 @@ GROUPS = {
     "go": ("test(/^languages::projects::(sdk_)?go$/)", f"{BUILD}|sdk-guest/go/"),
     "c": ("test(/^languages::projects::(sdk_)?(c|cpp|zig)$/)", f"{BUILD}|sdk-guest/(c|cpp|zig)/"),
     "languages": ("test(/^languages::/)", f"{BUILD}|sdk-guest/|tests/languages/|examples/hot-load/"),
-    "other": ("all()", "host/(engine|eval|runtime)/|tests/.*/(call_path/|capabilities/|replay/|tasks|users/)"),
+    "other": ("all()", "host/(engine|eval|runtime)/|tests/.*/(call_path/|capabilities/|limits/|replay/|tasks|users/)"),
 }
 # These parts of tests/frameworks stand for the others when common code changes.
 FRAMEWORKS = {

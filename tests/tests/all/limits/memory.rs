@@ -5,7 +5,6 @@ use manes_tests::host::engine;
 use manes_tests::{TestHost, run_in_own_process, view};
 use serde_json::json;
 
-const BOMBS: usize = 200;
 const GROWTH_BYTES_MAX: usize = 64 << 20;
 
 /// Resident bytes of this process.
@@ -16,16 +15,19 @@ fn resident() -> Result<usize> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_hundred_memory_bombs_do_not_grow_the_process() -> Result<()> {
-    // In a process of its own, because other tests would change the measurement.
-    let name = "limits::memory::two_hundred_memory_bombs_do_not_grow_the_process";
-    if run_in_own_process(name, &[])? {
-        measure().await
-    } else {
-        Ok(())
-    }
+    measure("two_hundred_memory_bombs_do_not_grow_the_process", 200).await
 }
 
-async fn measure() -> Result<()> {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn twelve_memory_bombs_do_not_grow_the_process() -> Result<()> {
+    measure("twelve_memory_bombs_do_not_grow_the_process", 12).await
+}
+
+async fn measure(test: &str, bombs: usize) -> Result<()> {
+    // In a process of its own, because other tests would change the measurement.
+    if !run_in_own_process(&format!("limits::memory::{test}"), &[])? {
+        return Ok(());
+    }
     let host = TestHost::script()
         .grant_capability("fixture:echo/echo")
         .capability("echo", "echo")
@@ -51,13 +53,13 @@ async fn measure() -> Result<()> {
         bomb(number).await?;
     }
     let before = resident()?;
-    for number in 0..BOMBS {
+    for number in 0..bombs {
         bomb(number).await?;
     }
     let grown = resident()?.saturating_sub(before);
     ensure!(
         grown <= GROWTH_BYTES_MAX,
-        "{BOMBS} bombs left {} MiB",
+        "{bombs} bombs left {} MiB",
         grown >> 20
     );
     Ok(())
