@@ -164,8 +164,7 @@ fn a_forgotten_user_is_in_no_stream_through_which_their_events_passed() {
     let mut service = service_on(cluster.nodes.pop().unwrap(), "", 2);
     let mut out = subscriber(&service, "manes.shop.out.>");
     (0..2).for_each(|number| service.start(number));
-    cluster.leader("MANES_shop_in");
-    let mut writer = service.server.client();
+    let mut writer = service.server.writer("shop");
     for number in [1, 0] {
         let user = service.user(number);
         send(&mut writer, &user, "canary42");

@@ -64,11 +64,10 @@ fn forget_on_three_servers(version: NatsVersion) {
     let published = || {
         let info = cluster.nodes[0]
             .client()
-            .request("$JS.API.STREAM.INFO.MANES_orders_out", &json!({}));
+            .inquire("$JS.API.STREAM.INFO.MANES_orders_out");
         info["state"]["messages"].as_u64()
     };
-    cluster.leader("MANES_orders_in");
-    let mut client = cluster.nodes[0].client();
+    let mut client = cluster.nodes[0].writer("orders");
     // The spaces make a block that is stored in parts.
     for (user, spaces) in [
         ("bob", 0),

@@ -36,12 +36,12 @@ impl Exchange {
             ledger,
             client: server.client(),
         };
-        exchange.client.subscribe("answers.events");
         let up = exchange.up();
         until("the streams", || {
             exchange.consumer().get("config")?;
             exchange.stream("_out").get("config").map(drop)
         });
+        drop(server.writer("orders"));
         (exchange, up)
     }
 
@@ -50,9 +50,7 @@ impl Exchange {
     }
 
     fn api(&mut self, subject: &str, request: &Value) -> Value {
-        let subjects = format!("$JS.API.{subject} answers.events");
-        self.client.publish(&subjects, &request.to_string());
-        self.client.next().1
+        self.client.insist(&format!("$JS.API.{subject}"), request)
     }
 
     fn stream(&mut self, end: &str) -> Value {

@@ -113,6 +113,7 @@ fn steps(http: &TestServer, id: &str) -> Value {
 fn collect_results(server: &NatsServer, count: usize) -> Arc<Mutex<BTreeSet<String>>> {
     let mut reader = server.client();
     reader.subscribe("manes.orders.out.a.out");
+    reader.await_server();
     let results = Arc::new(Mutex::new(BTreeSet::new()));
     let collected = results.clone();
     std::thread::spawn(move || {

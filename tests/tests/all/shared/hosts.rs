@@ -179,6 +179,7 @@ fn a_cloud_event_counts_once_and_loses_its_envelope_only_if_the_manifest_says_so
     let _up = Up::ready(manes(&first, &ledger).arg("up"));
     let (mut reader, mut writer) = (server.client(), server.writer("orders"));
     reader.subscribe("manes.orders.out.>");
+    reader.await_server();
     let event = |id: &str, n: u8| json!({ "specversion": "1.0", "id": id, "source": "/shop", "type": "order", "data": { "n": n } });
     for (topic, id, n) in [
         ("shop.order", "a", 1),
@@ -213,6 +214,7 @@ fn other_programs_exchange_events_with_agents() {
     let (first, leader, second) = two_machines(&ledger, "");
     let mut reader = server.client();
     reader.subscribe("manes.orders.out.>");
+    reader.await_server();
     let mut writer = server.writer("orders");
     let steps = |answer: &str| json!([["emit", "a.out", answer]]).to_string();
     writer.publish("manes.orders.in.a.do", &steps("one"));

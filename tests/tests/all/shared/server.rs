@@ -75,11 +75,19 @@ impl NatsServer {
         client
     }
 
-    /// Connects a program that sends events to the ledger `name`. They would be lost until a host has created their stream.
+    /// Connects a program that sends events to the ledger `name`. They would be lost until their stream listens.
+    ///
+    /// A cluster describes a new stream and names its leader before then, so this waits until the stream refuses a message.
     pub(crate) fn writer(&self, name: &str) -> NatsClient {
-        let info = format!("$JS.API.STREAM.INFO.MANES_{name}_in");
+        const WRONG_STREAM: u64 = 10060;
+        let subject = format!("manes.{name}.in.probe answers.probe");
         until("the stream for messages", || {
-            self.client().inquire(&info).get("config").map(drop)
+            let mut probe = self.client();
+            probe.subscribe("answers.probe");
+            probe.publish_with(&[("Nats-Expected-Stream", "another")], &subject, "");
+            let answer = probe.message_within(Duration::from_secs(1))?;
+            let answer: Value = serde_json::from_slice(&answer.payload).ok()?;
+            (answer["error"]["err_code"] == WRONG_STREAM).then_some(())
         });
         self.client()
     }
@@ -167,6 +175,11 @@ impl NatsCluster {
             links,
         };
         cluster.connect();
+        // Without `--wait`, a host gives the first election only ten seconds.
+        until("the first election", || {
+            let info = cluster.nodes[0].client().inquire("$JS.API.INFO");
+            info["error"].is_null().then_some(())
+        });
         cluster
     }
 
@@ -205,9 +218,8 @@ impl NatsCluster {
     /// The server that leads a stream.
     pub(crate) fn leader(&self, stream: &str) -> usize {
         until("the leader of the stream", || {
-            let mut client = self.nodes[0].client();
             let subject = format!("$JS.API.STREAM.INFO.{stream}");
-            let info = client.request(&subject, &json!({}));
+            let info = self.nodes[0].client().inquire(&subject);
             let leader = info["cluster"]["leader"].as_str()?;
             leader.strip_prefix("node")?.parse().ok()
         })
@@ -338,14 +350,19 @@ impl NatsClient {
 
     /// Like [`Self::request`], for a question that is safe to repeat. A cluster drops those that arrive during an election.
     pub(crate) fn inquire(&mut self, subject: &str) -> Value {
+        self.insist(subject, &json!({}))
+    }
+
+    /// Like [`Self::inquire`], with a payload.
+    pub(crate) fn insist(&mut self, subject: &str, payload: &Value) -> Value {
         // The server can answer before it has ended the last subscription, and would ignore a new one with the same id.
         static INQUIRIES: AtomicU64 = AtomicU64::new(0);
         let id = INQUIRIES.fetch_add(1, Ordering::Relaxed);
         self.send(&format!(
-            "SUB answers.inquiry inquiry{id}\r\nUNSUB inquiry{id} 1"
+            "SUB answers.{id} inquiry{id}\r\nUNSUB inquiry{id} 1"
         ));
         let answer = until("an answer of the server", || {
-            self.send(&format!("PUB {subject} answers.inquiry 2\r\n{{}}"));
+            self.publish(&format!("{subject} answers.{id}"), &payload.to_string());
             self.message_within(Duration::from_secs(5))
         });
         serde_json::from_slice(&answer.payload).unwrap_or_default()
