@@ -4,12 +4,15 @@ use parking_lot::{Mutex, MutexGuard};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, timeout};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout};
 
 /// The least time between two readings of the same kind.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The longest wait of a request for a new value. It is long, because a command may ask a person to sign in.
 const WAIT_MAX: Duration = Duration::from_secs(600);
+/// The time after which a reading whose request has ended no longer keeps other requests from starting their own.
+const SLOW: Duration = Duration::from_secs(20);
 /// The number of values that stay hidden in messages.
 const USED_MAX: usize = 16;
 
@@ -77,20 +80,15 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
 
     /// Reads the value again, because a server has `refused` it. Returns the new value if it differs.
     pub async fn renew(&self, refused: &T) -> Option<Arc<T>> {
-        if timeout(WAIT_MAX, self.read_again(refused)).await.is_err() {
-            tracing::warn!(
-                "a server has refused a secret, and its `command` has given no new value for {} minutes; \
-                 if that process hangs, end it, so that the host can run it again",
-                WAIT_MAX.as_secs() / 60
-            );
-        }
+        let _is_late = timeout(WAIT_MAX, self.read_again(refused)).await;
         Some(self.get()).filter(|now| **now != *refused)
     }
 
-    /// A reading goes on if its request is cancelled, and later requests get its value.
+    /// A reading goes on if its request ends, and later requests get its value. They wait for it only until it seems to hang.
     async fn read_again(&self, refused: &T) {
         let mut renewed = self.renewed.clone().lock_owned().await;
-        if *self.get() != *refused {
+        let before = self.get();
+        if *before != *refused {
             return;
         }
         let reading = match renewed.is_some_and(|at| at.elapsed() < PAUSE) {
@@ -99,15 +97,31 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
         };
         let (read, known) = (self.read.clone(), self.known.clone());
         let storing = tokio::task::spawn_blocking(move || {
-            if let Some(value) = read(reading) {
-                *known.lock() = (Arc::new(value), Instant::now());
-            }
-            if reading == Reading::All {
-                *renewed = Some(Instant::now());
+            let Some(value) = read(reading) else { return };
+            let mut known = known.lock();
+            // A later reading may have overtaken this one.
+            if known.0 == before {
+                *known = (Arc::new(value), Instant::now());
             }
         });
-        // After a panic, the last value stays.
-        drop(storing.await);
+        let (mut request, ended) = oneshot::channel::<()>();
+        let slow = sleep(SLOW);
+        tokio::spawn(async move {
+            let abandoned = async { tokio::join!(slow, request.closed()) };
+            tokio::select! {
+                // After a panic, the last value stays.
+                _ = storing => {
+                    if reading == Reading::All {
+                        *renewed = Some(Instant::now());
+                    }
+                }
+                _ = abandoned => tracing::warn!(
+                    "a server has refused a secret, and its `command` has not ended in time; \
+                     the next refusal starts it again, so end that process if it hangs"
+                ),
+            }
+        });
+        let _has_ended = ended.await;
     }
 }
 
@@ -123,38 +137,53 @@ mod tests {
     use futures_util::poll;
     use std::sync::mpsc;
     use std::task::Poll;
+    use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+    use tokio::time::advance;
 
-    /// A value whose command waits for the next message.
-    fn slow() -> (mpsc::Sender<u8>, Renewable<u8>) {
-        let (print, printed) = mpsc::channel();
-        let printed = Mutex::new(printed);
-        let read = move |reading| match reading {
-            Reading::Files => None,
-            Reading::All => printed.lock().recv().ok(),
+    /// A value, and the runs of its command. Each run waits for the number that it has to print.
+    fn slow() -> (UnboundedReceiver<mpsc::Sender<u8>>, Renewable<u8>) {
+        let (started, runs) = unbounded_channel();
+        let read = move |reading| {
+            let (print, printed) = mpsc::channel();
+            (reading == Reading::All)
+                .then(|| started.send(print))?
+                .ok()?;
+            printed.recv().ok()
         };
-        (print, Renewable::new(0, read))
-    }
-
-    #[tokio::test]
-    async fn cancelled_requests_share_one_command_and_keep_its_value() {
-        let (print, value) = slow();
-        for _ in 0..3 {
-            assert!(poll!(Box::pin(value.renew(&0))).is_pending());
-        }
-        (1..=4).for_each(|new| print.send(new).unwrap());
-        assert_eq!(value.renew(&0).await, Some(Arc::new(1)));
+        (runs, Renewable::new(0, read))
     }
 
     #[tokio::test(start_paused = true)]
-    async fn requests_stop_waiting_for_a_command_that_hangs() {
-        let (print, value) = slow();
-        for _ in 0..2 {
+    async fn cancelled_requests_share_one_command_and_keep_its_value() {
+        let (mut runs, value) = slow();
+        for _ in 0..3 {
+            assert!(poll!(Box::pin(value.renew(&0))).is_pending());
+            advance(PAUSE).await;
+        }
+        runs.recv().await.unwrap().send(1).unwrap();
+        runs.close();
+        assert_eq!(value.renew(&0).await, Some(Arc::new(1)));
+        assert!(runs.is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_command_that_hangs_runs_again_once_its_request_has_ended() {
+        for (time, state) in [(SLOW, Poll::Pending), (WAIT_MAX, Poll::Ready(None))] {
+            let (mut runs, value) = slow();
             let mut request = Box::pin(value.renew(&0));
             assert!(poll!(&mut request).is_pending());
-            tokio::time::advance(WAIT_MAX + PAUSE).await;
-            assert_eq!(poll!(request), Poll::Ready(None));
+            let hanging = runs.recv().await.unwrap();
+            advance(time + PAUSE).await;
+            assert_eq!(poll!(&mut request), state);
+            assert!(value.renewed.try_lock().is_err());
+            drop(request);
+
+            let print = async { runs.recv().await.unwrap().send(2).unwrap() };
+            assert_eq!(tokio::join!(value.renew(&0), print).0, Some(Arc::new(2)));
+            hanging.send(1).unwrap();
+            // A paused clock moves on only when no command runs.
+            sleep(PAUSE).await;
+            assert_eq!(*value.get(), 2);
         }
-        print.send(1).unwrap();
-        assert_eq!(value.renew(&0).await, Some(Arc::new(1)));
     }
 }
