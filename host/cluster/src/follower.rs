@@ -15,7 +15,7 @@ mod archived;
 use crate::archive::{self, Anchor, ArchiveReader, damaged};
 use crate::message;
 use crate::position::LogPosition;
-use crate::server::{LOST_BEGINNING, LedgerServer, LogMessage, ServerError};
+use crate::server::{LOST_BEGINNING, LedgerServer, LogMessage, ServerError, TRIES};
 use crate::settings::UnfitStream;
 use bytes::Bytes;
 use manes_format::ids::{Digest, LedgerId};
@@ -181,13 +181,18 @@ impl Follower {
         let (folder, home) = (&place.folder, &place.home);
         let copy = LedgerCopy::open(folder, home, place.system.clone(), &place.options, None)?;
         let mut follower = Self::new(server, place, copy)?;
+        let mut tries = 1;
         loop {
             let next = match follower.common_records() {
                 Err(ClusterError::EmptyLog { .. }) => 0,
                 common => common?,
             };
-            if follower.append_from(next)? {
-                break;
+            match follower.append_from(next) {
+                Ok(true) => break,
+                Ok(false) => {}
+                // A cluster confirms a new stream shortly before it listens.
+                Err(ClusterError::Server(_)) if tries < TRIES => tries += 1,
+                Err(error) => return Err(error),
             }
         }
         follower.store_position();

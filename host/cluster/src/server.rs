@@ -23,7 +23,7 @@ pub(crate) const RECORD_HEADER: &str = "Manes-Record";
 pub(crate) const LOST_BEGINNING: &str = "the NATS server has deleted the first records of this ledger, so only the \
     copies of its hosts still have them. Keep these copies, and see \"Repair the servers\" in docs/retention.md";
 /// How often one request of a long operation is sent.
-const TRIES: usize = 4;
+pub(crate) const TRIES: usize = 4;
 
 /// A message in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,7 +4,7 @@ mod erasing;
 
 use crate::follower::{ClusterError, CopyPlace, Follower, OpenedLedger};
 use crate::message::PART_BYTES;
-use crate::server::{HostInfo, LedgerServer};
+use crate::server::{HostInfo, LedgerServer, TRIES};
 use crate::simulated::{Connection, Fate, SimulatedServer};
 use crate::standby::{self, StandbyObserver, StandbyStatus};
 use bytes::Bytes;
@@ -441,4 +441,21 @@ async fn repeated_messages_change_nothing() {
         assert_eq!(host.follow().unwrap().copy.records(), records);
     }
     assert_eq!(server.messages().log.len(), messages);
+}
+
+#[tokio::test]
+async fn an_upload_repeats_lost_messages_a_few_times() {
+    let first = TestHost::new(&Arc::default());
+    let leading = first.lead();
+    append(&leading, b"kept").await.unwrap();
+    leading.close().await.unwrap();
+    drop(leading);
+    let records = first.read().records();
+    for (lost, expected) in [(TRIES - 1, Some(records)), (TRIES, None)] {
+        let empty = Arc::<SimulatedServer>::default();
+        let fates = QueuedFates(Mutex::new(vec![Fate::Lost; lost].into()));
+        let server: Arc<dyn LedgerServer> = Arc::new(empty.connect(Arc::new(fates)));
+        assert_eq!(Follower::upload(&server, &first.place).ok(), expected);
+        assert_eq!(empty.has(b"kept"), expected.is_some());
+    }
 }
