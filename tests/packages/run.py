@@ -19,7 +19,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 TARGET = HERE.parents[1] / "target"
 PACKAGES = TARGET / "packages"
-TIMEOUT_S = 900
+# This ends only a command that hangs. It equals the limit in .config/nextest.toml.
+TIMEOUT_S = 1800
 # The defaults of podman are higher than some machines allow.
 CONTAINER_LIMITS = ["--ulimit=nofile=4096", "--ulimit=nproc=4096"]
 
