@@ -203,6 +203,13 @@ fn manifest() -> &'static Manifest {
     })
 }
 
+/// The components of [`manifest`]. Loading them in each life would take a third of a run.
+fn prepared() -> PreparedManifest {
+    static PREPARED: OnceLock<PreparedManifest> = OnceLock::new();
+    let compile = || PreparedManifest::compile(engine(), manifest()).expect("the script loads");
+    PREPARED.get_or_init(compile).clone()
+}
+
 /// The providers for one simulated host. WASI is compiled only once.
 #[must_use]
 pub fn providers() -> Arc<HostProviders> {
@@ -257,8 +264,7 @@ pub async fn boot(
     disk: &SimDisk,
     system: System,
 ) -> Result<(Arc<Host>, Arc<dyn Ledger>)> {
-    let prepared = PreparedManifest::compile(engine(), manifest())?;
-    boot_with(machine, disk, system, manifest(), prepared).await
+    boot_with(machine, disk, system, manifest(), prepared()).await
 }
 
 /// Like [`boot`], with another manifest.
@@ -408,8 +414,7 @@ impl Sim {
             }
             None => open(&self.disk, system.clone(), RollbackPolicy::Refuse)?,
         };
-        let prepared = PreparedManifest::compile(engine(), manifest())?;
-        let (host, _) = start(&self.machine, ledger, system, manifest(), prepared).await?;
+        let (host, _) = start(&self.machine, ledger, system, manifest(), prepared()).await?;
         self.machine.recovering(false);
         if let DiskTrouble::Full(delay, duration) = trouble {
             let disk = self.disk.clone();

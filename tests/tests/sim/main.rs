@@ -32,13 +32,14 @@ const AIMED_SEEDS: usize = 100;
 /// The attempts of one in this many runs are replayed at the end.
 const REPLAYED: u64 = 10;
 
-/// Returns the seeds to run. `MANES_SEED=7` selects a single seed.
+/// Returns the seeds to run. `MANES_SEED=7` selects a single seed, and `MANES_SEED=0..500` a part of a long run.
 fn seeds() -> std::ops::Range<u64> {
-    if let Some(seed) = std::env::var("MANES_SEED")
-        .ok()
-        .and_then(|seed| seed.parse().ok())
-    {
-        return seed..seed + 1;
+    if let Ok(chosen) = std::env::var("MANES_SEED") {
+        let number = |text: &str| text.parse().expect("MANES_SEED is like 7 or 0..500");
+        return match chosen.split_once("..") {
+            Some((first, end)) => number(first)..number(end),
+            None => number(&chosen)..number(&chosen) + 1,
+        };
     }
     if std::env::var_os("MANES_SOAK").is_some() {
         return 0..SEEDS_SOAK;
@@ -94,7 +95,7 @@ fn check(points: &[CutPoint], run: impl Fn(u64) -> anyhow::Result<SimOutcome> + 
         }
     };
     each(seeds(), run_seed);
-    let is_one_seed = std::env::var_os("MANES_SEED").is_some();
+    let is_one_seed = seeds().count() == 1;
     // The first cut of a run aims at the point whose place is the remainder of its seed.
     let places = points.len() as u64;
     each(0..if is_one_seed { 0 } else { places }, |place| {

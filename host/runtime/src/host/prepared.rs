@@ -142,7 +142,7 @@ impl ComponentSource<'_> {
 pub type NamedComponents = BTreeMap<String, Arc<CompiledComponent>>;
 
 /// The compiled components that a host needs to start with a manifest.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub struct PreparedManifest {
     pub(super) compiled: HashMap<Digest, ComponentWithBytes>,
     /// Digests of the components, by file.
@@ -162,7 +162,7 @@ pub struct PreparedManifest {
 }
 
 /// A component and the bytes from which it was compiled.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct ComponentWithBytes {
     pub(super) loaded: Arc<CompiledComponent>,
     pub(super) bytes: Arc<Vec<u8>>,

@@ -87,6 +87,7 @@ pub(super) struct Cluster {
     processes: BTreeMap<usize, Process>,
     started: usize,
     manifest: Manifest,
+    prepared: PreparedManifest,
     manifest_file: NamedTempFile,
     outside: Outside,
     pub(super) work: Work,
@@ -104,6 +105,7 @@ impl Cluster {
         server.enrol(&first, &third, || system(0, &mut seed))?;
         let (text, manifest_file) = (work::manifest(), NamedTempFile::new()?);
         std::fs::write(&manifest_file, &text)?;
+        let manifest = Manifest::parse(&text, Path::new("/")).map_err(anyhow::Error::msg)?;
         let mut cluster = Self {
             seed,
             now_ms: 0,
@@ -112,7 +114,8 @@ impl Cluster {
             server,
             processes: BTreeMap::new(),
             started: 0,
-            manifest: Manifest::parse(&text, Path::new("/")).map_err(anyhow::Error::msg)?,
+            prepared: PreparedManifest::compile(engine(), &manifest)?,
+            manifest,
             manifest_file,
             outside: Outside::default(),
             work: Work::default(),
@@ -187,7 +190,9 @@ impl Cluster {
         }
         self.process(place).stop_working();
         let (process, fates) = (&self.processes[&place], Seed::new(self.seed.number()));
-        let prepared = PreparedManifest::compile(engine(), &self.manifest)?
+        let prepared = self
+            .prepared
+            .clone()
             .with_native(process.services.clone())
             .with_providers(process.providers.clone());
         let host = process.runtime.block_on(async {
