@@ -4,7 +4,7 @@ use parking_lot::{Mutex, MutexGuard};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 
 /// The least time between two readings of the same kind.
@@ -13,6 +13,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(600);
 /// The time after which a reading whose request has ended no longer keeps other requests from starting their own.
 const SLOW: Duration = Duration::from_secs(20);
+/// The most readings that may hang at a time. Each keeps a process, and a thread of the pool that the whole host shares.
+const READINGS_MAX: usize = 4;
 /// The number of values that stay hidden in messages.
 const USED_MAX: usize = 16;
 
@@ -34,6 +36,8 @@ pub struct Renewable<T> {
     used: Mutex<Vec<Arc<T>>>,
     /// The end of the last renewal. Requests that are refused together share one renewal.
     renewed: Arc<tokio::sync::Mutex<Option<Instant>>>,
+    /// Each running reading holds a permit.
+    readings: Arc<Semaphore>,
 }
 
 impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
@@ -44,6 +48,7 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
             used: Mutex::default(),
             known: Arc::new(Mutex::new((Arc::new(value), Instant::now()))),
             renewed: Arc::default(),
+            readings: Arc::new(Semaphore::new(READINGS_MAX)),
         }
     }
 
@@ -95,8 +100,14 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
             true => Reading::Files,
             false => Reading::All,
         };
+        let Ok(permit) = self.readings.clone().try_acquire_owned() else {
+            return tracing::warn!(
+                "a server has refused a secret, but {READINGS_MAX} runs of its `command` still hang; end these processes"
+            );
+        };
         let (read, known) = (self.read.clone(), self.known.clone());
         let storing = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
             let Some(value) = read(reading) else { return };
             let mut known = known.lock();
             // A later reading may have overtaken this one.
@@ -185,5 +196,23 @@ mod tests {
             sleep(PAUSE).await;
             assert_eq!(*value.get(), 2);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn commands_that_hang_do_not_pile_up() {
+        let (mut runs, value) = slow();
+        let mut hanging = Vec::new();
+        for _ in 0..READINGS_MAX {
+            assert!(poll!(Box::pin(value.renew(&0))).is_pending());
+            hanging.push(runs.recv().await.unwrap());
+            advance(SLOW + PAUSE).await;
+            drop(value.renewed.lock().await);
+        }
+        assert_eq!(poll!(Box::pin(value.renew(&0))), Poll::Ready(None));
+
+        hanging.pop();
+        drop(value.readings.acquire().await);
+        let print = async { runs.recv().await.unwrap().send(2).unwrap() };
+        assert_eq!(tokio::join!(value.renew(&0), print).0, Some(Arc::new(2)));
     }
 }
