@@ -3,7 +3,8 @@
 //! The neighbour is an agent that answers an event every 25 milliseconds. All its events are
 //! created before the attack, each with its due time, so a host that stalls cannot delay them. The
 //! neighbour's waits are compared with its waits on the same host beside a harmless agent that is
-//! just as busy. All bounds apply to the host's own time.
+//! just as busy. All bounds apply to the host's own time. The long attack also takes its pace from
+//! that clock: a host that gets a sixth of the machine would otherwise get six times the load.
 
 use super::delays::{DEADLINE, DEADLINE_TOLERANCE, Delays};
 use super::own_time::now_ns;
@@ -67,11 +68,11 @@ impl NeighbourWindow {
             .ok()
     }
 
-    /// Creates events for the neighbour that are due during `window`.
-    async fn tick(&mut self, host: &HostProcess, window: Duration) {
+    /// Creates the neighbour's events for a window that lasts `slowdown` times as long as usual.
+    async fn tick(&mut self, host: &HostProcess, slowdown: u32) {
         let answer = json!([["emit", TOCK, "[]"]]).to_string();
-        let count = (window.as_millis() / EVERY.as_millis()) as u64;
-        let every_ms = EVERY.as_millis() as u64;
+        let count = (WINDOW.as_millis() / EVERY.as_millis()) as u64;
+        let every_ms = (EVERY * slowdown).as_millis() as u64;
         let options =
             json!({ "count": count, "every": every_ms, "delay": AHEAD.as_millis() as u64 });
         let flow = self.emitted(
@@ -133,7 +134,7 @@ fn limits() -> String {
 /// time as hostile attempts may use.
 async fn harmless(host: &HostProcess, events: u32, slots: u32) -> NeighbourWindow {
     let mut phase = NeighbourWindow::default();
-    phase.tick(host, WINDOW).await;
+    phase.tick(host, 1).await;
     let began = Instant::now();
     let events = events.max(slots);
     let ms = DEADLINE.as_millis() as u64 * u64::from(slots) / u64::from(events);
@@ -176,7 +177,7 @@ pub async fn alone(ground: &TestGround, guest: &HostileGuest) -> Result<GuestRep
     let _calm = host.peak();
 
     let mut phase = NeighbourWindow::default();
-    phase.tick(&host, WINDOW).await;
+    phase.tick(&host, 1).await;
     let began = Instant::now();
     let mut over = Vec::new();
     let mut refused = false;
@@ -299,7 +300,7 @@ async fn idle(host: &HostProcess) {
     }
 }
 
-/// Measures all guests together. They attack again and again for `time`.
+/// Measures all guests together. They attack again and again for `time` of the host's own time.
 ///
 /// # Errors
 /// Fails if the measurement itself fails.
@@ -320,7 +321,7 @@ pub async fn together(
         .subscribe("other.do")
         .manifest();
     let host = HostProcess::start(ground, "together", &manifest).await?;
-    let mut calm = Vec::new();
+    let (mut calm, calm_began) = (Vec::new(), now_ns());
     for _ in 0..CALM_WINDOWS {
         calm.extend(harmless(&host, ATTEMPTS, ATTEMPTS).await.flows);
     }
@@ -329,17 +330,20 @@ pub async fn together(
     // Resets the maximum, so that it covers only the attack.
     let _calm = host.peak();
 
-    let end = Instant::now() + time;
+    let began = now_ns();
+    let goes_on = || host.since(began) < time && host.resident().is_some();
     let attack = async {
         let mut phase = NeighbourWindow::default();
-        while Instant::now() < end && host.resident().is_some() {
-            let next = Instant::now() + ROUND;
+        while goes_on() {
+            let round = now_ns();
             // One command sends all events, because many commands would take computing time.
             let events = ended
                 .iter()
                 .map(|guest| json!(["emit", guest.topic(), ground.fill_placeholders(guest.event)]));
             phase.emitted(host.emit("pace.do", &events.collect()).await);
-            sleep_until(next.min(end)).await;
+            while goes_on() && host.since(round) < ROUND {
+                sleep(DEADLINE_TOLERANCE).await;
+            }
         }
         phase
     };
@@ -355,9 +359,11 @@ pub async fn together(
     };
     let neighbour = async {
         let mut phase = NeighbourWindow::default();
-        while Instant::now() < end && host.resident().is_some() {
-            let next = Instant::now() + WINDOW;
-            phase.tick(&host, WINDOW).await;
+        let mut last_window = calm_began;
+        while goes_on() {
+            let slowdown = host.slowdown(std::mem::replace(&mut last_window, now_ns()));
+            let next = Instant::now() + WINDOW * slowdown;
+            phase.tick(&host, slowdown).await;
             phase.ask(&host).await;
             sleep_until(next).await;
         }

@@ -27,6 +27,8 @@ const STOP: Duration = Duration::from_secs(10);
 const LOOK: Duration = Duration::from_millis(20);
 /// A host that uses more memory is killed, before the machine runs out of memory.
 const MEMORY_MAX: u64 = 6 << 30;
+/// This bounds the length of a window after the host has not run at all.
+const SLOWDOWN_MAX: u128 = 50;
 /// The number of bytes kept from the end of the host's standard error.
 const WORDS: usize = 2_000;
 
@@ -139,6 +141,13 @@ impl HostProcess {
     /// Returns the host's own time since a moment.
     pub(super) fn since(&self, began_ns: u64) -> Duration {
         self.clocks.borrow().host.during(&(began_ns..now_ns()))
+    }
+
+    /// Returns how many whole times the wall clock was faster than the host's own time since a moment.
+    pub(super) fn slowdown(&self, began_ns: u64) -> u32 {
+        let wall = u128::from(now_ns().saturating_sub(began_ns));
+        let times = wall / self.since(began_ns).as_nanos().max(1);
+        times.clamp(1, SLOWDOWN_MAX) as u32
     }
 
     /// Runs a command in the host's folder.
