@@ -1,5 +1,6 @@
 //! Text output: colours only on a terminal, escaped guest text, short ids.
 
+pub(crate) mod tools;
 pub(crate) mod workspace;
 
 use anstream::stream::RawStream;
@@ -13,6 +14,7 @@ use manes_policy::budget::dollars;
 use manes_policy::classifier::PROCESS;
 use manes_policy::stack::{Frame, own_frames};
 use manes_runtime::query::{ActivationView, CallView, FlowView};
+use tools::{tool, tool_result};
 
 /// Maximum number of lines shown from a failed activation's standard error. `--json` has all.
 const STDERR_LINES: usize = 6;
@@ -208,8 +210,16 @@ pub(crate) fn flow(view: &FlowView, calls: bool, style: Style) -> String {
         (tokens, 0) => format!("  {tokens} tokens"),
         (tokens, cost) => format!("  {tokens} tokens  {}", dollars(cost)),
     };
+    let attempts = view.activations.iter();
+    let unsuccessful = attempts
+        .flat_map(|attempt| &attempt.calls)
+        .filter(|call| call.denied || matches!(tools::end(call), Some((_, Err(_)))));
+    let unsuccessful = match unsuccessful.count() as u64 {
+        0 => String::new(),
+        number => style.bad(&format!("  {} denied or failed", count(number, "call"))),
+    };
     out.push(format!(
-        "flow {}  {status}  {}  {}{used}{cached}",
+        "flow {}  {status}  {}  {}{used}{cached}{unsuccessful}",
         style.name(&view.flow.to_string()),
         count(view.activations.len() as u64, "activation"),
         duration(elapsed)
@@ -469,28 +479,8 @@ fn log_notes(activation: &ActivationView) -> impl Iterator<Item = String> {
     tail.into_iter().chain(cut)
 }
 
-/// The beginning of the function that calls a tool.
-const TOOL_CALL: &str = "manes:tools/tools@";
 /// The beginning of the functions that run tasks again.
 const PROOF: &str = "manes:flow/proofs@";
-
-/// The name and the arguments of a called tool, if the call has any.
-fn tool(call: &CallView) -> Option<(&str, &str)> {
-    let args = call
-        .args
-        .as_ref()
-        .filter(|_| call.function.starts_with(TOOL_CALL))?;
-    Some((args.get(0)?.as_str()?, args.get(1)?.as_str()?))
-}
-
-/// The text of a tool's result. `Err` if the tool failed.
-fn tool_result(outcome: &serde_json::Value) -> Option<Result<&str, &str>> {
-    if let Some(text) = outcome.pointer("/ok/text") {
-        return text.as_str().map(Ok);
-    }
-    let (_, why) = outcome.get("err")?.as_object()?.iter().next()?;
-    why.as_str().map(Err)
-}
 
 /// True if a person has chosen the answer, in a fork.
 fn is_chosen(call: &CallView) -> bool {
@@ -535,9 +525,9 @@ pub(crate) fn call(call: &CallView, style: Style) -> String {
         (None, false) if call.outcome.is_none() => {
             style.dim(&format!("({} not stored)", bytes(call.bytes)))
         }
-        (None, false) => match call.outcome.as_ref().and_then(tool_result) {
-            Some(Ok(text)) if tool(call).is_some() => format!("→ {}", excerpt(&plain(text))),
-            Some(Err(why)) if tool(call).is_some() => {
+        (None, false) => match tool_result(call) {
+            Some(Ok(text)) => format!("→ {}", excerpt(&plain(text))),
+            Some(Err(why)) => {
                 // The note can contain advice that the agent has not got.
                 let refusal = call
                     .notes
@@ -610,6 +600,18 @@ mod tests {
         assert_eq!(failure(trap, ""), trap);
         assert!(failure(&format!("{trap} (in f)"), c).ends_with("pointer (in f)"));
         assert_eq!(failure("too late", c), "too late");
+    }
+
+    #[test]
+    fn the_words_of_an_agent_do_not_explain_the_panic_of_a_capability() {
+        let trap =
+            "capability luhn failed: wasm trap: wasm `unreachable` instruction executed (in f)";
+        let words = "standard error: thread '<unnamed>' panicked at src/lib.rs:7:5: no digit";
+        assert_eq!(
+            failure(&format!("{trap}; {words}"), "checking the card"),
+            "capability luhn failed: the component panicked: src/lib.rs:7:5: no digit (in f)"
+        );
+        assert_eq!(failure(trap, "checking the card"), trap);
     }
 
     #[test]

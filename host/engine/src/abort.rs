@@ -201,9 +201,28 @@ pub fn trap_text(error: &wasmtime::Error) -> String {
         .map_or_else(|| error.root_cause().to_string(), ToString::to_string)
 }
 
+/// Stands between the trap of a capability and its last words.
+pub(crate) const BEFORE_LAST_WORDS: &str = "; standard error: ";
+
 /// Why an attempt failed. After a panic, the component itself has written the reason to its standard error.
 #[must_use]
 pub fn explained(message: &str, stderr: &str) -> String {
+    let of_capability = message
+        .split_once(" failed: ")
+        .filter(|(who, _)| who.starts_with("capability "));
+    let panic = match of_capability {
+        // `stderr` belongs to the agent, so it cannot explain this trap.
+        Some((who, cause)) => cause
+            .split_once(BEFORE_LAST_WORDS)
+            .and_then(|(trap, words)| panic_text(trap, words.rsplit("panicked at ").next()?))
+            .map(|panic| format!("{who} failed: {panic}")),
+        None => panic_text(message, stderr),
+    };
+    panic.unwrap_or_else(|| message.to_owned())
+}
+
+/// Describes a panic. `None` if the trap is of another kind, or `stderr` gives no reason.
+fn panic_text(message: &str, stderr: &str) -> Option<String> {
     let lines = || {
         stderr
             .lines()
@@ -226,8 +245,6 @@ pub fn explained(message: &str, stderr: &str) -> String {
             lines().next_back().map(|line| format!("{line}{place}"))
         }
     };
-    match reason.filter(|_| is_panic) {
-        Some(reason) => format!("the component panicked: {reason}"),
-        None => message.to_owned(),
-    }
+    let reason = reason.filter(|_| is_panic)?;
+    Some(format!("the component panicked: {reason}"))
 }

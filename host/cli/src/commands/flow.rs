@@ -3,7 +3,7 @@
 use super::export;
 use crate::args::{FlowArgs, Global};
 use crate::exit::CommandExit;
-use crate::output::print_line;
+use crate::output::{print_line, print_note};
 use crate::{context, render};
 use manes_runtime::exported_flow::ExportedFlow;
 use manes_runtime::query;
@@ -24,10 +24,12 @@ pub(crate) fn flow(global: &Global, args: &FlowArgs) -> anyhow::Result<CommandEx
     if global.json {
         print_line!("{}", serde_json::to_string(&view)?);
     } else {
-        print_line!(
-            "{}",
-            render::flow(&view, args.calls, render::Style::stdout())
-        );
+        let tree = render::flow(&view, args.calls, render::Style::stdout());
+        print_line!("{tree}");
+        // `tool(…)` stands for a call that the next lines show.
+        if tree.replace("(…)", "").contains('…') {
+            print_note!("long values are shortened here; --json prints them whole");
+        }
     }
     Ok(CommandExit::Done)
 }

@@ -3,7 +3,7 @@
 //! that it serves.
 
 use super::instance::ComponentInstance;
-use crate::abort::AbortReason;
+use crate::abort::{AbortReason, BEFORE_LAST_WORDS};
 use crate::call_path::CallPath;
 use crate::deploy::{self, READS_SETTING, SECTION_SETTING};
 use crate::interface::Interface;
@@ -322,7 +322,7 @@ impl CapabilityInstance {
                         ProviderFailure::Trap(thrown)
                     }
                     Some(words) => {
-                        ProviderFailure::Trap(format!("{message}; standard error: {words}"))
+                        ProviderFailure::Trap(format!("{message}{BEFORE_LAST_WORDS}{words}"))
                     }
                     None => ProviderFailure::Trap(message),
                 }

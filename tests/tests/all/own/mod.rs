@@ -85,6 +85,13 @@ fn a_function_in_the_sandbox_gets_rules_and_appears_in_streams() {
     );
     assert!(answer(&desk, "refund", 20).contains("once per amount"));
     assert!(answer(&desk, "refund", 900).starts_with("caught"));
+    let notes = |amount| send(&desk, "run", "refund", amount).ok().stderr;
+    let failed = notes(13);
+    assert!(
+        failed.contains("the tool own/refund failed") && failed.contains("the till is closed"),
+        "{failed}"
+    );
+    assert!(!notes(14).contains("failed"));
     send(&desk, "emit", "refund", 200).ok();
     let question = until("the question", || listed(&desk, "answer", "id").pop());
     let approved = manes(&desk, r#"answer --change {"amount":150}"#)

@@ -250,6 +250,28 @@ fn a_running_host_takes_a_few_of_thousands_of_operations() {
 }
 
 #[test]
+fn a_failed_tool_is_named_although_the_flow_is_done() {
+    let shop = Mock::new(|request| match request.line.contains("/orders/7") {
+        true => Reply::json(404, "gone ".repeat(40)),
+        false => Reply::json(200, "sent"),
+    });
+    let model = caller();
+    let desk = desk(&model, &shop, "\"shop/*\"", "");
+    let order = |id: &str| ask(&desk, &format!("shop/orders_get {}", json!({ "id": id }))).ok();
+    has(
+        &order("7").stderr,
+        &["clerk: the tool shop/orders_get failed: HTTP 404", "done"],
+    );
+    let flow = &crate::users::listed(&desk, "flows", "flow")[0];
+    let shown = manes(&desk, &format!("flow {flow}")).ok();
+    has(&shown.stdout, &["done", "1 call denied or failed"]);
+    has(&shown.stderr, &["--json prints them whole"]);
+    let stopped = manes(&desk, &format!("replay {flow} --until 2")).ok();
+    has(&stopped.stdout, &["no stack"]);
+    assert!(!order("8").stderr.contains("failed"));
+}
+
+#[test]
 fn slips_in_rules_and_files_are_named() {
     let (model, shop) = (caller(), caller());
     for (rule, words) in [

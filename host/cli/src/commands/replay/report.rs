@@ -109,12 +109,13 @@ fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
                 .flat_map(|last| call(last).chain(result(last))),
         );
         if report.stack.is_empty() {
-            lines.extend(
-                report
-                    .backtrace
-                    .iter()
-                    .map(|function| render::plain(function)),
-            );
+            let functions = report.backtrace.iter();
+            match report.backtrace.first() {
+                Some(first) if first.starts_with("function ") => {
+                    lines.push("no stack: the component contains no names of functions".to_owned());
+                }
+                _ => lines.extend(functions.map(|function| render::plain(function))),
+            }
         }
     }
     lines.extend(render::stack(&report.stack));
