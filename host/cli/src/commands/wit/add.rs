@@ -65,7 +65,7 @@ pub(super) async fn add(global: &Global, args: WitAddArgs) -> anyhow::Result<Com
             interface.functions.join(", ")
         );
     }
-    explain(&args.file, &folder, &added);
+    explain(&args.file, &folder, &added, &languages);
     let has_long_numbers = written.values().any(|text| {
         text.split(|c: char| !c.is_alphanumeric())
             .any(|word| word == "u64" || word == "s64")
@@ -170,7 +170,12 @@ fn describe(
 }
 
 /// Prints the lines that the user must add to the agent and the manifest.
-fn explain(component: &Path, folder: &Path, added: &[ImportableInterface]) {
+fn explain(
+    component: &Path,
+    folder: &Path,
+    added: &[ImportableInterface],
+    languages: &BTreeSet<Language>,
+) {
     let name = component
         .file_stem()
         .map(|stem| stem.to_string_lossy().into_owned())
@@ -186,6 +191,9 @@ fn explain(component: &Path, folder: &Path, added: &[ImportableInterface]) {
         print_note!("generate bindings for the world {WORLD:?} with the tools of your language");
     } else {
         print_note!("add to the agent's source:");
+        if languages.contains(&Language::Rust) {
+            print_note!("  mod bindings; // only once");
+        }
         lines.iter().for_each(|line| print_note!("  {line}"));
     }
     print_note!(
