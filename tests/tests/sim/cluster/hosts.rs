@@ -29,6 +29,8 @@ const STEP_MS: u64 = 10;
 const PATIENCE_MS: u64 = 60_000;
 /// A connection breaks after one in so many messages.
 const BREAKS: usize = 80;
+/// The end of a wire that belongs to the leader.
+const LEADER_END: usize = 0;
 
 /// Dropping it ends all of its tasks at once.
 struct Process {
@@ -183,7 +185,7 @@ impl Cluster {
     /// Lets a worker take over. The others learn it a little later.
     pub(super) fn elect(&mut self, place: usize) -> Result<()> {
         self.leader = place;
-        self.outside.history().changes.push(self.now_ms);
+        self.outside.history().begin_takeover();
         for process in self.processes.values_mut() {
             process.wire = None;
             process.offline_until_ms = self.now_ms + self.seed.below(200) as u64;
@@ -329,7 +331,12 @@ impl Cluster {
             {
                 match wire.deliver(from) {
                     Some(false) => break,
-                    Some(true) if self.seed.below(BREAKS) > 0 => self.messages += 1,
+                    Some(true) if self.seed.below(BREAKS) > 0 => {
+                        self.messages += 1;
+                        if from == LEADER_END {
+                            self.outside.history().end_takeover();
+                        }
+                    }
                     _ => self.cut_off(place, 2 * STEP_MS),
                 }
             }
@@ -369,8 +376,8 @@ impl Cluster {
             .check(&host, &history, wall_ns(self.now_ms))
             .with_context(|| {
                 format!(
-                    "elections at {:?}, losses {:?}",
-                    history.changes, history.losses
+                    "takeovers at {:?}, losses {:?}",
+                    history.takeovers, history.losses
                 )
             })?;
         Ok(history.adopted())
