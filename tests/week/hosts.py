@@ -31,6 +31,8 @@ subscribe = ["support"]
 models    = ["default"]
 memory    = ["thread/*"]
 native    = {}
+# The imports can take over 30 seconds on a busy machine. The outage of a soak still lasts longer than this.
+limits    = { deadline_ms = 120000 }
 """
 MANIFEST = """\
 {patience}
