@@ -185,7 +185,7 @@ impl Cluster {
     /// Lets a worker take over. The others learn it a little later.
     pub(super) fn elect(&mut self, place: usize) -> Result<()> {
         self.leader = place;
-        self.outside.history().begin_takeover();
+        self.outside.history().takeovers.elect(self.now_ms);
         for process in self.processes.values_mut() {
             process.wire = None;
             process.offline_until_ms = self.now_ms + self.seed.below(200) as u64;
@@ -236,7 +236,11 @@ impl Cluster {
     pub(super) fn pause(&mut self, place: usize, ms: u64) {
         self.process(place).paused_until_ms = self.now_ms + ms;
         let waking = (self.processes[&place].number, self.now_ms + ms);
-        self.outside.history().wakings.push(waking);
+        let mut history = self.outside.history();
+        history.wakings.push(waking);
+        if place == self.leader {
+            history.takeovers.leader_paused_ms = Some(self.now_ms);
+        }
     }
 
     pub(super) fn cut_off(&mut self, place: usize, ms: u64) {
@@ -272,6 +276,9 @@ impl Cluster {
             self.run_until(PATIENCE_MS, |_| stopping.is_finished() && worker.is_idle())?;
         ensure!(has_stopped, "the host does not stop");
         self.process(place).runtime.block_on(stopping)??;
+        if place != self.leader {
+            self.outside.history().takeovers.worker_stopped_ms = Some(self.now_ms);
+        }
         self.exit(place);
         Ok(())
     }
@@ -334,7 +341,7 @@ impl Cluster {
                     Some(true) if self.seed.below(BREAKS) > 0 => {
                         self.messages += 1;
                         if from == LEADER_END {
-                            self.outside.history().end_takeover();
+                            self.outside.history().takeovers.end(self.now_ms);
                         }
                     }
                     _ => self.cut_off(place, 2 * STEP_MS),
@@ -374,12 +381,7 @@ impl Cluster {
         let history = self.outside.history();
         self.work
             .check(&host, &history, wall_ns(self.now_ms))
-            .with_context(|| {
-                format!(
-                    "takeovers at {:?}, losses {:?}",
-                    history.takeovers, history.losses
-                )
-            })?;
+            .with_context(|| format!("{:?}, losses {:?}", history.takeovers, history.losses))?;
         Ok(history.adopted())
     }
 }

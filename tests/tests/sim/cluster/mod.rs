@@ -17,6 +17,7 @@
 
 mod hosts;
 mod outside;
+mod takeovers;
 mod wire;
 mod work;
 

@@ -1,5 +1,6 @@
 //! The model and the bank, which see the calls of all hosts.
 
+use super::takeovers::{RECORDED_MS, Takeovers};
 use anyhow::{Result, ensure};
 use manes_engine::interface::{offer_started, parse_wit};
 use manes_engine::provider::{
@@ -17,7 +18,7 @@ use manes_tests::Seed;
 use manes_tests::sim::Machine;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Range, RangeInclusive};
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -27,10 +28,6 @@ pub(super) const LIMIT: usize = 4;
 pub(super) const NEEDED: u64 = 10;
 pub(super) const USED: u64 = 20;
 const MOST: u64 = 30;
-/// The time in which the outcome of a call reaches the ledger, even if connections break.
-const RECORDED_MS: u64 = 500;
-/// A new leader waits this long for a worker of the last one that does not come back.
-const TAKEOVER_MS: u64 = 2_000;
 
 #[derive(Debug)]
 pub(super) struct Call {
@@ -54,31 +51,10 @@ pub(super) struct History {
     pub(super) losses: Vec<(usize, RangeInclusive<u64>)>,
     /// The processes that were paused, each with the time at which it woke up.
     pub(super) wakings: Vec<(usize, u64)>,
-    /// The times from an election until its leader first answered a worker, or until the next election.
-    pub(super) takeovers: Vec<Range<u64>>,
+    pub(super) takeovers: Takeovers,
 }
 
 impl History {
-    pub(super) fn begin_takeover(&mut self) {
-        self.end_takeover();
-        self.takeovers.push(self.now_ms..u64::MAX);
-    }
-
-    pub(super) fn end_takeover(&mut self) {
-        if let Some(takeover) = self.takeovers.last_mut() {
-            takeover.end = takeover.end.min(self.now_ms);
-        }
-    }
-
-    /// The time by which the ledger contains the outcome of a call. A leader records none during its takeover.
-    fn recorded_ms(&self, ended_ms: u64) -> u64 {
-        let postpone = |due: u64, takeover: &Range<u64>| match takeover.start <= due {
-            true => due.max(takeover.end.saturating_add(RECORDED_MS)),
-            false => due,
-        };
-        self.takeovers.iter().fold(ended_ms + RECORDED_MS, postpone)
-    }
-
     /// True if the host of a call was lost while the ledger may not have had its outcome.
     pub(super) fn is_lost(&self, call: &Call) -> bool {
         self.losses.iter().any(|(process, away)| {
@@ -86,7 +62,7 @@ impl History {
                 && call.began_ms <= away.end().saturating_add(RECORDED_MS)
                 && call
                     .ended_ms
-                    .is_none_or(|ended| self.recorded_ms(ended) >= *away.start())
+                    .is_none_or(|ended| self.takeovers.recorded_ms(ended) >= *away.start())
         })
     }
 
@@ -104,7 +80,7 @@ impl History {
     /// The number of calls that were open when their leader went, and that [`Self::check`] allows no host to repeat.
     pub(super) fn adopted(&self) -> usize {
         let spans_change = |call: &Call| {
-            let mut changes = self.takeovers.iter().map(|takeover| takeover.start);
+            let mut changes = self.takeovers.elections();
             changes.any(|change| call.began_ms <= change && Some(change) < call.ended_ms)
         };
         self.calls
@@ -115,12 +91,7 @@ impl History {
 
     /// `cancelled` lists the labels of the calls that a cancellation has closed without an answer.
     pub(super) fn check(&self, budget: u64, cancelled: &[String]) -> Result<()> {
-        for takeover in &self.takeovers {
-            ensure!(
-                takeover.end - takeover.start <= TAKEOVER_MS + RECORDED_MS,
-                "the takeover at {takeover:?} lasts too long"
-            );
-        }
+        self.takeovers.check()?;
         let (mut latest, mut tokens) = (BTreeMap::new(), 0);
         for call in &self.calls {
             ensure!(
