@@ -13,6 +13,8 @@
 //! - They count for a budget with the amounts in their intents, although they may have used all that was granted to them.
 //! - They do not count for the limit of their endpoint, which may still be working on them.
 //!
+//! A finished call counts as open until the ledger can contain its outcome, which takes longer while a new leader waits for a worker.
+//!
 //! A cancelled call also counts with the amounts in its intent if its host was paused, and the model has answered meanwhile.
 
 mod hosts;
