@@ -14,7 +14,7 @@ use crate::journal::Journal;
 use crate::journal::background::BackgroundRunner;
 use crate::journal::scope::CallScope;
 use crate::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX, LimitKey, START_MS_MIN, STDERR_TAIL_BYTES};
-use crate::provider::{GuestContext, GuestEnvironment, ProviderSet};
+use crate::provider::{BoxFuture, GuestContext, GuestEnvironment, ProviderSet};
 use crate::recorded::bodies::EndBody;
 use crate::recorded::prior_calls::PriorCalls;
 use crate::sandbox::component::Backtrace;
@@ -239,7 +239,7 @@ pub async fn run(
     prior: PriorCalls,
 ) -> AttemptResult {
     let mut calls = BackgroundRunner::new(&journal.subject().background);
-    let mut handling = Box::pin(handle(deployment, event, attempt, journal, prior));
+    let mut handling = boxed_handle(deployment, event, attempt, journal, prior);
     let run = calls.beside(handling.as_mut()).await;
     drop(handling);
     if let Some(AbortReason::Dropped) = run.ended {
@@ -250,6 +250,17 @@ pub async fn run(
         log_cut: journal.log_cut(),
         ..run
     }
+}
+
+/// The box keeps the code of an attempt in this crate. Otherwise each crate that awaits one would compile it again.
+fn boxed_handle<'a>(
+    deployment: &'a Deployment,
+    event: &'a Event,
+    attempt: u32,
+    journal: &'a Journal,
+    prior: PriorCalls,
+) -> BoxFuture<'a, AttemptResult> {
+    Box::pin(handle(deployment, event, attempt, journal, prior))
 }
 
 async fn handle(

@@ -15,6 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+/// The current tools of a server, and how they differ from the accepted ones.
+type ToolsAndChanges = (Arc<ServerTools>, BTreeMap<String, ToolChange>);
+
 /// Keeps the connections to MCP servers, as long as their sections in the manifest stay the same.
 #[derive(Debug, Default)]
 pub struct McpFactory {
@@ -103,37 +106,41 @@ impl McpFactory {
         Ok(Arc::new(capability))
     }
 
-    /// Compares the tools of a server with the accepted ones. Returns the current tools and the differences.
+    /// Compares the tools of a server with the accepted ones.
     /// A server whose credentials differ for each user gets those of `user`.
     ///
     /// # Errors
     /// The server cannot be reached, or the accepted tools cannot be read.
-    pub async fn compare(
-        &self,
-        manifest: &Manifest,
-        name: &str,
-        user: Option<&str>,
-    ) -> Result<(Arc<ServerTools>, BTreeMap<String, ToolChange>), String> {
-        let section = manifest.mcp.get(name).ok_or("the section is missing")?;
-        let connections = Connections::new(manifest, name, section, self.home.as_deref())?;
-        let current = connections.tools(user).await;
-        connections.close().await;
-        let current = current?;
-        let accepted = AcceptedTools::read(&manifest.folder)?;
-        // The first use accepts all tools.
-        let changes = accepted
-            .0
-            .get(name)
-            .map(|accepted| changes(accepted, &current));
-        let changes = changes.unwrap_or_default();
-        Ok((current, changes))
+    pub fn compare<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        name: &'a str,
+        user: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<ToolsAndChanges, String>> {
+        Box::pin(async move {
+            let section = manifest.mcp.get(name).ok_or("the section is missing")?;
+            let connections = Connections::new(manifest, name, section, self.home.as_deref())?;
+            let current = connections.tools(user).await;
+            connections.close().await;
+            let current = current?;
+            let accepted = AcceptedTools::read(&manifest.folder)?;
+            // The first use accepts all tools.
+            let changes = accepted
+                .0
+                .get(name)
+                .map(|accepted| changes(accepted, &current));
+            let changes = changes.unwrap_or_default();
+            Ok((current, changes))
+        })
     }
 
     /// Ends all servers that this process has started.
-    pub async fn close(&self) {
-        let open = std::mem::take(&mut *self.open.lock());
-        let closing = open.values().map(|server| server.close());
-        futures_util::future::join_all(closing).await;
+    pub fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let open = std::mem::take(&mut *self.open.lock());
+            let closing = open.values().map(|server| server.close());
+            futures_util::future::join_all(closing).await;
+        })
     }
 }
 

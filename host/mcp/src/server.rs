@@ -1,7 +1,8 @@
 //! Serves tools to MCP clients, over standard input and output or over HTTP.
 
 use bytes::Bytes;
-use http_body::Body;
+use http_body_util::Full;
+use http_body_util::combinators::BoxBody;
 use manes_engine::provider::BoxFuture;
 use manes_manifest::ExposeSection;
 use rmcp::ServiceExt as _;
@@ -62,7 +63,9 @@ pub trait ToolServer: Send + Sync + 'static {
 /// Time between two reports that a call is still running. Without them, some clients cancel long calls.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
-struct Handler<S>(S);
+/// A trait object, so that only this crate compiles the library's server.
+#[derive(Clone)]
+struct Handler(Arc<dyn ToolServer>);
 
 /// Tells the client every second that a call is running, if it has asked for that.
 async fn report_progress(context: &RequestContext<RoleServer>) {
@@ -78,7 +81,7 @@ async fn report_progress(context: &RequestContext<RoleServer>) {
     }
 }
 
-impl<S: ToolServer> ServerHandler for Handler<S> {
+impl ServerHandler for Handler {
     fn get_info(&self) -> ServerConfig {
         let capabilities = ServerCapabilities::builder().enable_tools().build();
         let mut info = ServerConfig::new(capabilities);
@@ -128,29 +131,28 @@ impl<S: ToolServer> ServerHandler for Handler<S> {
 ///
 /// # Errors
 /// The client does not speak the protocol.
-pub async fn serve(server: impl ToolServer) -> Result<(), String> {
-    let pipes = (tokio::io::stdin(), tokio::io::stdout());
-    let running = Handler(server).serve(pipes).await;
-    let running = running.map_err(|error| format!("the client does not speak MCP: {error}"))?;
-    let ended = running.waiting().await;
-    ended.map(drop).map_err(|error| error.to_string())
+pub fn serve(server: Arc<dyn ToolServer>) -> BoxFuture<'static, Result<(), String>> {
+    Box::pin(async move {
+        let pipes = (tokio::io::stdin(), tokio::io::stdout());
+        let running = Handler(server).serve(pipes).await;
+        let running = running.map_err(|error| format!("the client does not speak MCP: {error}"))?;
+        let ended = running.waiting().await;
+        ended.map(drop).map_err(|error| error.to_string())
+    })
 }
 
 /// Answers one request of Streamable HTTP. There are no sessions, so any host can answer the next request. The caller has
 /// authenticated the client, and has limited the size of the body.
-pub async fn serve_http<S: ToolServer + Clone, B>(
-    server: S,
-    request: http::Request<B>,
-) -> http::Response<impl Body<Data = Bytes, Error = Infallible> + Send + 'static>
-where
-    B: Body<Error: std::fmt::Display> + Send + 'static,
-{
+pub fn serve_http(
+    server: Arc<dyn ToolServer>,
+    request: http::Request<Bytes>,
+) -> BoxFuture<'static, http::Response<BoxBody<Bytes, Infallible>>> {
     // The list of hosts protects servers without credentials from web pages.
     let config = StreamableHttpServerConfig::default()
         .with_legacy_session_mode(false)
         .disable_allowed_hosts();
     let handler = move || Ok(Handler(server.clone()));
-    StreamableHttpService::new(handler, Arc::new(NeverSessionManager::default()), config)
-        .handle(request)
-        .await
+    let service =
+        StreamableHttpService::new(handler, Arc::new(NeverSessionManager::default()), config);
+    Box::pin(async move { service.handle(request.map(Full::new)).await })
 }

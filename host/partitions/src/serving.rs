@@ -10,6 +10,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::Method;
 use manes_api::{ApiError, ErrorCode};
 use manes_cluster::RemoteListener;
+use manes_engine::provider::BoxFuture;
 use manes_server::{Principal, passing};
 use serde_json::json;
 use std::time::Duration;
@@ -27,24 +28,30 @@ impl Member {
     }
 
     /// Answers other partitions and keeps the rules current, until `stop`. Then it finishes their requests.
-    pub async fn serve(self, mut listener: RemoteListener, stop: oneshot::Receiver<()>) {
-        let (closing, mut connections) = (watch::Sender::new(false), JoinSet::new());
-        let accepting = async {
-            while let Ok(stream) = listener.accept().await {
-                while connections.try_join_next().is_some() {}
-                let member = self.clone();
-                let answer = move |request| member.clone().of_partition(request);
-                connections.spawn(passing::serve(stream, closing.subscribe(), answer));
+    pub fn serve(
+        self,
+        mut listener: RemoteListener,
+        stop: oneshot::Receiver<()>,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let (closing, mut connections) = (watch::Sender::new(false), JoinSet::new());
+            let accepting = async {
+                while let Ok(stream) = listener.accept().await {
+                    while connections.try_join_next().is_some() {}
+                    let member = self.clone();
+                    let answer = move |request| member.clone().of_partition(request);
+                    connections.spawn(passing::serve(stream, closing.subscribe(), answer));
+                }
+            };
+            tokio::select! {
+                _ = stop => {}
+                () = accepting => {}
+                () = self.keep_agreeing() => {}
             }
-        };
-        tokio::select! {
-            _ = stop => {}
-            () = accepting => {}
-            () = self.keep_agreeing() => {}
-        }
-        drop(listener);
-        closing.send_replace(true);
-        while connections.join_next().await.is_some() {}
+            drop(listener);
+            closing.send_replace(true);
+            while connections.join_next().await.is_some() {}
+        })
     }
 
     async fn keep_agreeing(&self) {

@@ -109,7 +109,7 @@ impl ToLeader {
 
     async fn work(&self, stream: DuplexStream) -> WorkerEnd {
         self.report(None);
-        let mut work = Box::pin(self.worker.work(stream));
+        let mut work = self.worker.work(stream);
         loop {
             match timeout(REPORT_EVERY, &mut work).await {
                 Ok(end) => return end,

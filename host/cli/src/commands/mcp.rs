@@ -29,7 +29,7 @@ pub(crate) async fn mcp(global: &Global) -> anyhow::Result<CommandExit> {
         host: host.clone(),
         sections,
     };
-    let served = manes_mcp::serve(flows).await;
+    let served = manes_mcp::serve(Arc::new(flows)).await;
     if let Some(host) = Arc::into_inner(host) {
         host.close().await?;
     }

@@ -68,7 +68,7 @@ impl<'a> BackgroundRunner<'a> {
     }
 
     /// Runs the calls until `guest` has ended.
-    pub(crate) async fn beside<F: Future>(&mut self, mut guest: Pin<&mut F>) -> F::Output {
+    pub(crate) async fn beside<F: Future + ?Sized>(&mut self, mut guest: Pin<&mut F>) -> F::Output {
         poll_fn(|context| {
             let polled = guest.as_mut().poll(context);
             if polled.is_pending() {

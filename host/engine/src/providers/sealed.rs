@@ -6,7 +6,8 @@ use crate::journal::scope::CallScope;
 use crate::journal::{AttemptContext, Journal};
 use crate::limits::Limits;
 use crate::provider::{
-    Capabilities, GuestContext, GuestEnvironment, HostProviders, ProviderFailure, ProviderSet,
+    BoxFuture, Capabilities, GuestContext, GuestEnvironment, HostProviders, ProviderFailure,
+    ProviderSet,
 };
 use crate::sandbox::component::CompiledComponent;
 use crate::sandbox::guest;
@@ -50,18 +51,20 @@ pub(crate) fn call_path(
 }
 
 /// Calls one function of a fresh instance.
-pub(crate) async fn call(
+pub(crate) fn call(
     component: Arc<CompiledComponent>,
     call_path: CallPath,
     function: FunctionId,
     args: Vec<Value>,
-) -> Result<Option<Value>, ProviderFailure> {
-    let (name, limits) = (
-        call_path.journal().subject().agent.clone(),
-        call_path.limits().clone(),
-    );
-    let (store, instance) = guest::instantiate(&component, call_path, &limits, None).await?;
-    ComponentInstance::new(&name, store, instance, component.exports.clone())
-        .call(&function, 0, args)
-        .await
+) -> BoxFuture<'static, Result<Option<Value>, ProviderFailure>> {
+    Box::pin(async move {
+        let (name, limits) = (
+            call_path.journal().subject().agent.clone(),
+            call_path.limits().clone(),
+        );
+        let (store, instance) = guest::instantiate(&component, call_path, &limits, None).await?;
+        ComponentInstance::new(&name, store, instance, component.exports.clone())
+            .call(&function, 0, args)
+            .await
+    })
 }

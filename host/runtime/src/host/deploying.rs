@@ -15,6 +15,7 @@ use crate::versions::Version;
 use manes_api::CapabilityView;
 use manes_engine::deploy::{self, ACTIVE, AGENT, Deployment, WAITING};
 use manes_engine::interface::Interface;
+use manes_engine::provider::BoxFuture;
 use manes_engine::provider::{Capabilities, GrantedFolders, ProviderFactory};
 use manes_engine::providers::introspection::{self, Introspection};
 use manes_engine::providers::script::OUTSIDE;
@@ -60,13 +61,15 @@ pub(super) struct DeploymentPlan {
 
 impl Host {
     /// Deploys everything that the manifest declares.
-    pub(super) async fn deploy_all(&self) -> Result<(), HostError> {
-        let manifest = self.manifest();
-        let components = self.first_components(&manifest).await?;
-        let mut registry = self.registry.lock().await;
-        let plan = self.plan(&registry, manifest, components).await?;
-        self.prepare_pinned(&plan.agents).await?;
-        self.commit(&mut registry, plan).await
+    pub(super) fn deploy_all(&self) -> BoxFuture<'_, Result<(), HostError>> {
+        Box::pin(async move {
+            let manifest = self.manifest();
+            let components = self.first_components(&manifest).await?;
+            let mut registry = self.registry.lock().await;
+            let plan = self.plan(&registry, manifest, components).await?;
+            self.prepare_pinned(&plan.agents).await?;
+            self.commit(&mut registry, plan).await
+        })
     }
 
     /// Lists the capabilities of the manifest.

@@ -173,7 +173,7 @@ impl Host {
             workers,
             task,
             crowded,
-        } = router::start(context.clone(), manifest.results.clone()).await?;
+        } = router::start(context.clone(), manifest.results.clone())?;
         let behaviors = Behaviors::new(context.ledger.clone(), context.memory.clone());
         let behaviors = Arc::new(behaviors);
         let replayer = Arc::new(TaskReplayer::new(wasm.clone()));

@@ -174,10 +174,7 @@ struct QueuePiece {
 ///
 /// # Errors
 /// The ledger cannot be read or appended to.
-pub async fn start(
-    context: HostContext,
-    results: Vec<Pattern>,
-) -> Result<RouterHandle, RouterError> {
+pub fn start(context: HostContext, results: Vec<Pattern>) -> Result<RouterHandle, RouterError> {
     let mut state = RouterSnapshot::read_at_start(&context.ledger)?.into_state();
     let open = state.begin().map_err(RouterError::Backlog)?;
     state.results = results;

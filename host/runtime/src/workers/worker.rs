@@ -14,6 +14,7 @@ use crate::proof::TaskProver;
 use connection::Connection;
 use deployments::{DeploymentFactory, Refusal};
 use link::AttemptLink;
+use manes_engine::provider::BoxFuture;
 use manes_engine::provider::HostProviders;
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_engine::scheduling::slots::Slots;
@@ -30,7 +31,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::DuplexStream;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::AbortHandle;
 
@@ -229,10 +230,11 @@ impl Worker {
 
     /// Works for the leader at the other end of `stream`, until the connection ends or this future is dropped. Running attempts
     /// then wait for the next call.
-    pub async fn work(
-        self: &Arc<Self>,
-        stream: impl AsyncRead + AsyncWrite + Send + 'static,
-    ) -> WorkerEnd {
+    pub fn work(self: &Arc<Self>, stream: DuplexStream) -> BoxFuture<'_, WorkerEnd> {
+        Box::pin(self.work_for_leader(stream))
+    }
+
+    async fn work_for_leader(self: &Arc<Self>, stream: DuplexStream) -> WorkerEnd {
         let (mut incoming, outgoing) = open(stream);
         outgoing.send(FromWorker::Hello(self.info.clone()));
         outgoing.send(FromWorker::Offers(

@@ -13,6 +13,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use http::StatusCode;
 use hyper::client::conn::http2::SendRequest;
+use manes_engine::provider::BoxFuture;
 use manes_runtime::host::Host;
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,11 +73,13 @@ impl Gateway {
 
     /// Lets the leader at the other end of `stream` answer, until the connection ends. If this future is dropped, the open
     /// requests go on. The caller has authenticated the leader.
-    pub async fn follow(&self, stream: DuplexStream) {
-        if let Some((leader, connection)) = passing::connect(stream).await {
-            let _tenure = self.direct(Destination::Leader(leader));
-            let _ended = connection.await;
-        }
+    pub fn follow(&self, stream: DuplexStream) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some((leader, connection)) = passing::connect(stream).await {
+                let _tenure = self.direct(Destination::Leader(leader));
+                let _ended = connection.await;
+            }
+        })
     }
 
     fn direct(&self, destination: Destination) -> Tenure {
@@ -158,10 +161,12 @@ pub struct StandbyDoor {
 
 impl StandbyDoor {
     /// Answers the requests of one standby, which the caller has authenticated.
-    pub async fn serve(self, stream: DuplexStream) {
-        let entrance = self.entrance.clone();
-        let answer = move |request| entrance.clone().answer(request, None);
-        passing::serve(stream, self.closing.subscribe(), answer).await;
+    pub fn serve(self, stream: DuplexStream) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let entrance = self.entrance.clone();
+            let answer = move |request| entrance.clone().answer(request, None);
+            passing::serve(stream, self.closing.subscribe(), answer).await;
+        })
     }
 
     /// Makes the standbys keep new requests for the next leader. Returns when the open ones are finished.

@@ -131,41 +131,48 @@ impl FrontDoor {
     }
 
     /// Serves clients until `stop`. Then it finishes their requests.
-    pub async fn serve(mut self, gateway: Gateway, mut stop: oneshot::Receiver<()>) {
-        let stopping = CancellationToken::new();
-        let mut clients = JoinSet::new();
-        loop {
-            let accepted = tokio::select! {
-                // A message and a dropped sender both mean: stop.
-                _ = &mut stop => break,
-                Some(_) = clients.join_next() => continue,
-                accepted = self.listener.accept() => accepted,
-            };
-            match accepted.map(|accepted| (accepted, self.places.take())) {
-                Ok(((stream, _), Some(place))) => {
-                    let connection = Connection {
-                        gateway: gateway.clone(),
-                        place,
-                        stopping: stopping.child_token(),
-                        is_secure: self.tls.is_some(),
-                    };
-                    clients.spawn(
-                        connection.serve(stream, self.tls.as_mut().map(tls::Certificate::acceptor)),
-                    );
-                    // A connection that has given way closes its descriptor now.
-                    tokio::task::yield_now().await;
-                }
-                Ok(((stream, _), None)) if self.tls.is_none() => refuse(stream),
-                Ok(_) => {}
-                Err(error) => {
-                    tracing::warn!(%error, "cannot accept a client");
-                    sleep(PAUSE).await;
+    pub fn serve(
+        mut self,
+        gateway: Gateway,
+        mut stop: oneshot::Receiver<()>,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let stopping = CancellationToken::new();
+            let mut clients = JoinSet::new();
+            loop {
+                let accepted = tokio::select! {
+                    // A message and a dropped sender both mean: stop.
+                    _ = &mut stop => break,
+                    Some(_) = clients.join_next() => continue,
+                    accepted = self.listener.accept() => accepted,
+                };
+                match accepted.map(|accepted| (accepted, self.places.take())) {
+                    Ok(((stream, _), Some(place))) => {
+                        let connection = Connection {
+                            gateway: gateway.clone(),
+                            place,
+                            stopping: stopping.child_token(),
+                            is_secure: self.tls.is_some(),
+                        };
+                        clients.spawn(
+                            connection
+                                .serve(stream, self.tls.as_mut().map(tls::Certificate::acceptor)),
+                        );
+                        // A connection that has given way closes its descriptor now.
+                        tokio::task::yield_now().await;
+                    }
+                    Ok(((stream, _), None)) if self.tls.is_none() => refuse(stream),
+                    Ok(_) => {}
+                    Err(error) => {
+                        tracing::warn!(%error, "cannot accept a client");
+                        sleep(PAUSE).await;
+                    }
                 }
             }
-        }
-        drop(self.listener);
-        stopping.cancel();
-        while clients.join_next().await.is_some() {}
+            drop(self.listener);
+            stopping.cancel();
+            while clients.join_next().await.is_some() {}
+        })
     }
 }
 

@@ -77,7 +77,7 @@ impl SnippetRun {
             snippet,
             spent: Duration::ZERO,
             printed,
-            running: Mutex::new(Box::pin(running)),
+            running: Mutex::new(running),
             requests,
             open: None,
             answered: 0,

@@ -24,6 +24,7 @@ use manes_mcp::{ServedTool, ToolServer};
 use manes_runtime::manifest::ExposeSection;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -63,7 +64,7 @@ pub(crate) async fn serve(
     {
         state.host.cancel_if_open(flow, &client.name).await?;
     }
-    let request = Request::from_parts(head, Body::from(body));
+    let request = Request::from_parts(head, body);
     let tools = RunTools {
         call: name(message.get("id")),
         state,
@@ -72,7 +73,7 @@ pub(crate) async fn serve(
         sections,
         is_chat,
     };
-    let mut serving = Box::pin(manes_mcp::serve_http(tools, request));
+    let mut serving = manes_mcp::serve_http(Arc::new(tools), request);
     let Ok(response) = timeout(PULSE, &mut serving).await else {
         return Ok(with_pulses(async { serving.await.map(Body::new) }));
     };
@@ -112,7 +113,6 @@ fn with_pulses(response: impl Future<Output = Response> + Send + 'static) -> Res
 }
 
 /// The tools of one client.
-#[derive(Clone)]
 struct RunTools {
     state: HostState,
     client: Principal,
