@@ -242,3 +242,13 @@ WITH_MODELS: dict[str, Check] = {
     "refused/grant": partial(refused, grants="", status=403, reason="models = [", denied=1),
     "refused/uncaught": uncaught,
 }
+# These samples run each check with each provider. In the others, the checks of `REPEATED` would only repeat them.
+IN_ALL_FORMATS = {"python/openai", "python/anthropic", "python/agents"}
+REPEATED = {
+    "concurrent/messages",
+    "concurrent/responses",
+    "stream/chat",
+    "stream/responses",
+    "structured/chat",
+    "structured/messages",
+}

@@ -14,7 +14,7 @@ import traceback
 from pathlib import Path
 
 import measure
-from checks import PLAIN, WITH_MODELS, Check
+from checks import IN_ALL_FORMATS, PLAIN, REPEATED, WITH_MODELS, Check
 from checks_example import OF_EXAMPLE
 from checks_hosted import hosted
 from checks_new import OF_NEW
@@ -39,6 +39,8 @@ def checks_of(sample: Sample, arguments: argparse.Namespace) -> dict[str, Check]
         return {} if sample.is_new or sample.library in ("hosted", "example") else {"measure": measure.measure}
     checks = {"plain": PLAIN, "hosted": hosted(sample.language), "example": OF_EXAMPLE}.get(sample.library, WITH_MODELS)
     checks = OF_NEW if sample.is_new else checks | of_start(sample)
+    if not arguments.check and str(sample) not in IN_ALL_FORMATS:
+        checks = {name: check for name, check in checks.items() if name not in REPEATED}
     return {name: check for name, check in checks.items() if matches(name, arguments.check)}
 
 
