@@ -36,9 +36,19 @@ build:
 test: build-tests
     MANES_TEST_PART=short python3 tests/run.py --all
 
-# Run the tests of tests/long.toml.
+# Run the long tests of tier 1, which `.ci/run` demands of each commit.
+test-gate: build-tests
+    MANES_TEST_PART=gate python3 tests/run.py
+
+# Run all tests of tests/long.toml.
 test-long: build-tests
     MANES_TEST_PART=long python3 tests/run.py
+
+# It continues where it was interrupted. `--status` only prints on which commit each part has passed.
+# Run all tests that `.ci/run` leaves out, or some: `./justw rotation`, or `./justw rotation frameworks long/csv`.
+[positional-arguments]
+rotation *ARGS:
+    source .ci/needs.sh && exec python3 -B .ci/rotation.py "$@"
 
 # Run the tests of the host whose names contain a word: `./justw t routing::backlog`.
 [positional-arguments]
@@ -81,6 +91,9 @@ dist *ARGS:
 [positional-arguments]
 test-packages *ARGS:
     python3 tests/packages/run.py "$@"
+
+# Build and test the packages of a release, unless a part of the rotation has not passed on this code.
+release: (rotation "--status") dist test-packages
 
 # Add the WebAssembly target to the Rust installation, if it is missing.
 setup:
@@ -125,9 +138,9 @@ test-guests:
 test-interpreters:
     cd host/build/interpreters && PYTHONPATH=../../../sdk-guest/python python3 -B -m unittest --quiet && node --test
 
-# Test how `.ci/run` chooses the long tests.
+# Test the script of the rotation.
 test-ci:
-    python3 -B .ci/test_long_tests.py --quiet
+    python3 -B .ci/test_rotation.py --quiet
 
 # Run the unit tests of the second verifier.
 test-verifier:
@@ -162,10 +175,13 @@ frameworks *ARGS: dev setup
 bench-frameworks *ARGS: build setup
     python3 tests/frameworks/run.py --measure --manes target/release/manes "$@"
 
-# Run the official conformance suite for MCP. It needs Node.js 22 or later.
-mcp-conformance: build guests
+# It needs Node.js 22 or later. Beside an older one, it installs that version with micromamba.
+# Run the official conformance suite for MCP.
+mcp-conformance: dev guests
     npm install --silent --no-save --prefix target/mcp-conformance @modelcontextprotocol/conformance@0.1.16
-    python3 tests/mcp/conformance/run.py target/mcp-conformance
+    [ -x target/node/bin/node ] || node -e 'process.exit(+(parseInt(process.versions.node) < 22))' || \
+        micromamba create --yes --quiet --prefix "$PWD/target/node" --channel conda-forge nodejs=22
+    PATH="$PWD/target/node/bin:$PATH" python3 tests/mcp/conformance/run.py target/mcp-conformance
 
 # Install the compilers of other languages for the tests, and build a Python component without the SDK.
 setup-languages: dev
@@ -182,6 +198,10 @@ docs:
     target/debug/manes reference docs
     target/debug/docs
     docs/build.sh
+
+# Install everything that the tests need, except the compilers of `setup-languages`. This needs root on Debian.
+setup-tests: && setup-browser setup-clients
+    .ci/setup.sh
 
 # Install the accessibility checks for the tests of the dashboard. These tests also need Chromium.
 setup-browser:
@@ -305,26 +325,34 @@ build-released:
 week-partitions *ARGS: dev setup-clients
     target/clients/bin/python tests/week/run.py target/debug/manes --hosts 4 --partitions 3 --rule "$@"
 
-# Run the long tests: a 100 MB file, more seeds, more killed hosts, a rolling upgrade, bad weeks.
-soak: build build-released fixtures setup-languages setup-clients
-    MANES_SOAK=1 cargo test --release {{workspace}} --test all -- --nocapture soak a_host_killed killed_hosts three_servers
-    MANES_SOAK=1 cargo test --release {{workspace}} --test sim
-    python3 tests/languages/load.py --home target/languages
-    python3 tests/cluster/chaos.py target/release/manes
+# Run a bad week on the optimised host: `./justw week --hosts 3 --seed 7`. tests/week/run.py has the options.
+[positional-arguments]
+week *ARGS: build
+    target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 "$@"
+
+# Upgrade two hosts of the last release under load.
+rolling-upgrade: build build-released
     python3 tests/cluster/upgrade.py target/release/manes target/releases/{{released}}
-    for hosts in 1 3; do for rule in "" --rule; do \
-        target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 --hosts $hosts $rule || exit 1; \
-    done; done
-    for hosts in 1 "3 --rule"; do \
-        target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 --native --hosts $hosts || exit 1; \
-    done
-    target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 --hosts 4 --partitions 3 --rule
+
+# Run the parts of the rotation that need an optimised host: more seeds, more killed hosts, a 100 MB file, bad weeks.
+soak: (rotation "--again" "soak")
+
+[private]
+build-soak: build fixtures setup-tests setup-languages
+    cargo test --release {{workspace}} --test all --test sim --no-run
+
+[private]
+soak-tests FILTER:
+    MANES_SOAK=1 cargo nextest run --release {{workspace}} --test all --test sim --profile soak --no-capture --filterset {{quote(FILTER)}}
 
 # To fuzz only some targets, add their names: `./justw fuzz 600 receipt`.
 # Fuzz the parsers of untrusted input, SECONDS per target: `./justw fuzz 600`.
 [positional-arguments]
-fuzz SECONDS="10" *TARGETS: build fixtures
+fuzz SECONDS="10" *TARGETS: build-fuzz
+    target/release/fuzz "$@"
+
+[private]
+build-fuzz: build fixtures
     [ -x target/tools/bin/cargo-fuzz ] || cargo install cargo-fuzz --version 0.13.2 --locked --debug --quiet --root target/tools
     target/tools/bin/cargo-fuzz fuzz build --fuzz-dir fuzz --sanitizer none --target-dir target/fuzz
     cargo build --manifest-path fuzz/Cargo.toml --package smith --release --locked --target-dir target/fuzz
-    target/release/fuzz "$@"

@@ -4,7 +4,6 @@
 #   cache.sh restore           unpacks everything into a clone that was not built yet
 #   cache.sh save-libraries    keeps the libraries that cargo has compiled
 #   cache.sh save-tests        keeps the compiled components and the seeds of the tests
-#   cache.sh save-extensions   keeps Python's native extensions
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 folder=${XDG_CACHE_HOME:-$HOME/.cache}/manes-ci
@@ -16,9 +15,6 @@ libraries=$folder/$({ rustc --version; cat justw; } | digest).tar
 libraries_max=8G
 # The host finds compiled code by the hash of the component and of its own settings.
 tests=$folder/tests/tests.tar
-# Native extensions depend on their versions and their recipes, and not on the libraries of the host.
-recipes=(tests/frameworks/python/requirements.txt sdk-guest/python/manes_extensions)
-extensions=$folder/python-extensions/$(git ls-files --stage "${recipes[@]}" | digest).tar
 
 # Writes an archive of those paths that exist, with conditions for `find` after `--`. It replaces the archives in its folder.
 keep() {
@@ -54,7 +50,6 @@ restore)
         unpack "$libraries" target guests/target
     fi
     unpack "$tests" target/tests target/tmp
-    unpack "$extensions" target/languages/python-extensions
     ;;
 save-libraries)
     # The crates of Manes and the test programs are large, and are never used again.
@@ -63,6 +58,5 @@ save-libraries)
         -- ! -regex '.*/\(deps\|build\|\.fingerprint\)/\(lib\)?manes[-_].*' ! -regex '.*/deps/[^./]*'
     ;;
 save-tests) keep "$tests" target/tests/compiled* target/tmp/seeds -- ;;
-save-extensions) keep "$extensions" target/languages/python-extensions -- ;;
 *) exit 2 ;;
 esac

@@ -7,11 +7,12 @@ otherwise. Neither runner lets a running test skip itself. So such a test passes
 in a file. The last line of this script has the corrected totals.
 `--all` adds the unit tests of the guests and of the second verifier.
 
-MANES_TEST_PART selects a part: `short`, or the `long` tests of long.toml. With nextest, it can also select some of the
-long tests, as a share such as `2/4` or a filter such as `binary(sim)`.
+MANES_TEST_PART selects a part: `short`, the `long` tests of long.toml, those of its groups that belong to the `gate`,
+or one group by its name.
 """
 
 import contextlib
+import faulthandler
 import json
 import os
 import re
@@ -32,6 +33,8 @@ REPORT = ROOT / "target/nextest/default/junit.xml"
 WORKSPACE = ["--workspace", "--locked"]
 PART = os.environ.get("MANES_TEST_PART", "")
 IGNORED = "marked with `ignore` in the source"
+# The time limit for each program of quick tests that nextest does not run. They take seconds.
+QUICK_LIMIT_S = 300
 
 
 @dataclass
@@ -50,18 +53,25 @@ def listed(prefix: str, *target: str) -> list[str]:
     return [prefix + name for name in re.findall(r"(?m)^(\S+): test$", subprocess.check_output(command, text=True))]
 
 
-def long_tests() -> list[str]:
+def long_tests() -> dict[str, set[str]]:
+    """The long tests, each with the parts that select it. A test belongs to the first group that matches it."""
     names = listed("", "--test", "all") + listed("sim::", "--test", "sim") + listed("lib::", "--lib")
 
     def matching(pattern: str) -> list[str]:
         return [name for name in names if re.search(pattern, name)] or sys.exit(f"long.toml: {pattern} matches no test")
 
-    groups = tomllib.loads((ROOT / "tests/long.toml").read_text()).values()
-    quick = {name for group in groups for pattern in group["quick"] for name in matching(pattern)}
-    long = {name for group in groups for name in matching(group["long"])} - quick
-    plain = sorted(re.sub("^(sim|lib)::", "", name) for name in long)
+    groups = tomllib.loads((ROOT / "tests/long.toml").read_text())
+    quick, long = set(), {}
+    for title, group in groups.items():
+        if not group["quick"]:
+            sys.exit(f"long.toml: no quick test covers the subject of {title}")
+        quick.update(name for pattern in group["quick"] for name in matching(pattern))
+        for name in matching(group["long"]):
+            long.setdefault(name, {"long", "gate" if group.get("gate") else "rotation", title})
+    long = {name: parts for name, parts in long.items() if name not in quick}
+    plain = {re.sub("^(sim|lib)::", "", name): parts for name, parts in sorted(long.items())}
     # `--skip` matches parts of names, and nextest ignores it beside a lone `--exact`.
-    if lost := [name for name in set(names) - long if any(part in name for part in plain)]:
+    if lost := [name for name in set(names) - set(long) if any(part in name for part in plain)]:
         sys.exit(f"these names contain the name of a long test: {lost}")
     return plain
 
@@ -70,23 +80,18 @@ def in_part(totals: Totals, filters: list[str]) -> list[str]:
     """The arguments with which both runners select those tests of the part that the filters match."""
     if not PART:
         return filters
-    long = [name for name in long_tests() if not filters or any(word in name for word in filters)]
+    long = {name: parts for name, parts in long_tests().items() if not filters or any(word in name for word in filters)}
     if PART != "short":
-        return long or sys.exit("the filters match no long test")
-    totals.ignored += [(name, "long tests, which `./justw test-long` runs") for name in long]
+        return [name for name, parts in long.items() if PART in parts] or sys.exit(f"no long test belongs to {PART}")
+    for name, parts in long.items():
+        recipe = "test-gate" if "gate" in parts else "rotation"
+        totals.ignored.append((name, f"long tests, which `./justw {recipe}` runs"))
     return [*filters, *(word for name in long for word in ("--skip", name))]
-
-
-def selection(part: str) -> list[str]:
-    """The options with which nextest selects some of the long tests."""
-    if "(" in part:
-        return ["--filterset", part]
-    return ["--partition", f"hash:{part}"] if "/" in part else []
 
 
 def nextest(totals: Totals, filters: list[str]) -> None:
     REPORT.unlink(missing_ok=True)
-    command = ["cargo", "nextest", "run", *WORKSPACE, "--no-tests", "pass", *selection(PART), "--", *filters]
+    command = ["cargo", "nextest", "run", *WORKSPACE, "--no-tests", "pass", "--", *filters]
     totals.is_ok &= subprocess.run(command, check=False).returncode == 0
     if REPORT.exists():
         report = ElementTree.parse(REPORT).getroot().attrib
@@ -98,7 +103,7 @@ def nextest(totals: Totals, filters: list[str]) -> None:
 
 def ignored_by_nextest(filters: list[str]) -> list[str]:
     """Its report has only the tests that ran."""
-    options = ["--run-ignored", "only", "--message-format", "json", "--cargo-quiet", *selection(PART)]
+    options = ["--run-ignored", "only", "--message-format", "json", "--cargo-quiet"]
     listed = json.loads(subprocess.check_output(["cargo", "nextest", "list", *WORKSPACE, *options, "--", *filters]))
     tests = (test for suite in listed["rust-suites"].values() for test in suite.get("testcases", {}).items())
     return [name for name, test in tests if test["filter-match"]["status"] == "matches"]
@@ -117,6 +122,12 @@ def cargo_test(totals: Totals, targets: list[str], filters: list[str], folder: P
     totals.is_ok &= cargo.returncode == 0
 
 
+def time_limit() -> list[str]:
+    """The options with which cargo ends a program of quick tests that hangs. macOS lacks `timeout`."""
+    runner = ["timeout", "--verbose", "--foreground", "--kill-after=10", str(QUICK_LIMIT_S)]
+    return ["--config", f"target.'cfg(all())'.runner={json.dumps(runner)}"] if shutil.which("timeout") else []
+
+
 def untested_guests() -> list[str]:
     """The options that spare cargo a native build of the guests whose sources mention neither a test nor an example."""
     command = ["cargo", "metadata", "--no-deps", "--format-version=1"]
@@ -129,8 +140,10 @@ def untested_guests() -> list[str]:
 
 
 def python_test(totals: Totals, folder: Path) -> None:
+    faulthandler.dump_traceback_later(QUICK_LIMIT_S, exit=True)
     with contextlib.chdir(folder):
         result = unittest.TextTestRunner(verbosity=0).run(unittest.TestLoader().discover("."))
+    faulthandler.cancel_dump_traceback_later()
     failed = len(result.failures) + len(result.errors)
     totals.passed += result.testsRun - failed - len(result.skipped)
     totals.failed += failed
@@ -174,7 +187,7 @@ def main() -> None:
     with tempfile.NamedTemporaryFile("r") as notes:
         os.environ["MANES_TEST_SKIPPED"] = notes.name
         if has_all:
-            cargo_test(totals, untested_guests(), [], ROOT / "guests")
+            cargo_test(totals, [*time_limit(), *untested_guests()], [], ROOT / "guests")
             python_test(totals, ROOT / "tests/verifier")
         if shutil.which("cargo-nextest"):
             nextest(totals, in_part(totals, filters))
@@ -182,7 +195,7 @@ def main() -> None:
             print("cargo-nextest is not installed, so the tests run more slowly and without time limits.", flush=True)
             cargo_test(totals, ["--tests"], in_part(totals, filters))
         if not filters and PART in ("", "short"):
-            cargo_test(totals, ["--doc"], [])
+            cargo_test(totals, [*time_limit(), "--doc"], [])
         print(summary(totals, notes.read()))
     if totals.is_ok and totals.passed == 0:
         sys.exit(f"no test has a name that contains {' or '.join(filters)}")

@@ -20,6 +20,8 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install 1.95.0 --profile default
+      - if: github.ref_type == 'tag'
+        run: ./justw rotation --status
       - run: ./justw dist
       - uses: actions/upload-artifact@v4
         with:

@@ -39,7 +39,6 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: apt-get update && apt-get install --yes python3-pip python3-venv
       - run: rustup component add clippy rustfmt
-      - run: cargo install cargo-nextest --version 0.9.143 --locked --debug
       - run: .ci/run
 
   macos:

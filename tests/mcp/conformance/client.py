@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[3]
-MANES = REPOSITORY / "target/release/manes"
+MANES = REPOSITORY / "target/debug/manes"
 DESK = REPOSITORY / "guests/target/wasm32-wasip2/release/desk.wasm"
 
 MANIFEST = """
