@@ -19,9 +19,10 @@ jobs:
   linux:
     runs-on: ubuntu-24.04
     # `.ci/run` installs Debian's packages as root. The init process collects the programs that tests kill.
+    # The tests also create namespaces, and add a swap file, which needs a real disk.
     container:
       image: rust:1.95.0-bookworm
-      options: --init
+      options: --init --privileged --volume /var/tmp:/var/tmp
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5

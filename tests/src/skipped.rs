@@ -4,13 +4,24 @@ use std::io::Write as _;
 
 /// The variable with the file in which `tests/run.py` collects the skipped tests.
 const NOTES: &str = "MANES_TEST_SKIPPED";
+/// With this variable, a test fails if the machine lacks something. The gate and the rotation set it.
+const STRICT: &str = "MANES_TEST_STRICT";
 
 /// Reports that the current test is skipped. `need` says what is missing, and how to get it.
 ///
 /// # Panics
-/// Panics if the note cannot be written, because the test would then count as passed.
+/// Panics in a strict run. Also panics if the note cannot be written, because the test would then count as passed.
 pub fn skip(need: &str) {
+    assert!(
+        std::env::var_os(STRICT).is_none(),
+        "{STRICT} forbids skipping this test: {need}"
+    );
     note(need, "");
+}
+
+/// Reports that the current test runs only in another recipe of the gate or of the rotation.
+pub fn leave_to(recipe: &str) {
+    note(&format!("run `./justw {recipe}`"), "");
 }
 
 /// Reports each test that another runner has skipped inside the current test.

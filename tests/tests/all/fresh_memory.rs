@@ -10,7 +10,7 @@ mod lanes;
 
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_tests::host::fresh_engine;
-use manes_tests::skip;
+use manes_tests::skipped::{leave_to, skip};
 use rustix::mm::{Advice, madvise};
 use std::fs;
 use std::io::Write as _;
@@ -19,7 +19,8 @@ use wasmtime::{Instance, Module, Result, Store};
 
 /// The first page of the memory comes from the module, and the others are empty.
 const MODULE: &str = r#"(module (memory (export "memory") 1) (data (i32.const 0) "initial"))"#;
-const NEED: &str = "run `./justw test-fresh-memory` as root";
+/// The variable with which `just test-fresh-memory` says that the tests have swap, and may compact all memory.
+const PREPARED: &str = "MANES_TEST_COMPACTION";
 /// The number of instances while the kernel compacts memory.
 const INSTANCES: usize = 300_000;
 
@@ -83,7 +84,10 @@ fn swap_out(memory: &mut [u8]) -> Result<()> {
     let status = fs::read_to_string("/proc/self/status")?;
     let swapped = status.lines().find_map(|line| line.strip_prefix("VmSwap:"));
     if swapped.is_none_or(|size| size.trim() == "0 kB") {
-        skip(NEED);
+        match std::env::var_os(PREPARED) {
+            Some(_) => skip("use a kernel that moves pages to swap on request"),
+            None => leave_to("test-fresh-memory"),
+        }
     }
     Ok(())
 }
@@ -96,8 +100,8 @@ fn pages_that_the_kernel_moves_are_cleared() -> Result<()> {
 
 fn while_compacting(check: impl FnOnce() -> Result<()>) -> Result<()> {
     // Compaction slows the whole machine down, so it happens only on request.
-    if std::env::var_os("MANES_TEST_COMPACTION").is_none() {
-        skip(NEED);
+    if std::env::var_os(PREPARED).is_none() {
+        leave_to("test-fresh-memory");
         return Ok(());
     }
     let mut compact = fs::File::create("/proc/sys/vm/compact_memory")?;

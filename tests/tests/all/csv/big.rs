@@ -96,7 +96,7 @@ fn a_file_of_20_mb_is_answered_within_the_default_limits() {
 #[test]
 fn soak_a_file_of_100_mb_is_answered_within_the_default_limits() {
     if std::env::var_os("MANES_SOAK").is_none() {
-        manes_tests::skip("run `./justw soak`");
+        manes_tests::skipped::leave_to("soak");
         return;
     }
     answered(100_000_000);

@@ -60,7 +60,7 @@ fn seeded_tables_are_answered_as_an_independent_computation_answers_them() {
 #[test]
 fn soak_many_seeded_tables() {
     if std::env::var_os("MANES_SOAK").is_none() {
-        manes_tests::skip("run `./justw soak`");
+        manes_tests::skipped::leave_to("soak");
         return;
     }
     (0..GROUPS).for_each(answers_are_right);

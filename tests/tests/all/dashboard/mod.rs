@@ -3,7 +3,7 @@
 //! Goal: a person finds out what agents did, and no page and no text of an agent can do more than show it.
 //!
 //! Method: the tests start `manes up`, open the link that it prints, and use the page like a person, with keys and
-//! clicks. Without Chromium they are skipped, unless `MANES_TEST_BROWSER` is set.
+//! clicks. Without Chromium they are skipped.
 
 mod access;
 mod pages;
@@ -59,11 +59,6 @@ pub(crate) fn check_accessibility(browser: &mut Browser, name: &str) {
     assert_eq!(overflow, 0, "wider than the window: {name}");
     let path = repository().join("target/axe/node_modules/axe-core/axe.min.js");
     let Ok(axe) = std::fs::read_to_string(&path) else {
-        assert!(
-            std::env::var_os("MANES_TEST_BROWSER").is_none(),
-            "{} is missing: run `just setup-browser`",
-            path.display()
-        );
         manes_tests::skip("run `./justw setup-browser`");
         return;
     };

@@ -12,10 +12,6 @@ use std::sync::Mutex;
 fn installed() -> Option<PathBuf> {
     let folder = repository().join("target/clients");
     let is_installed = folder.join("node_modules").is_dir();
-    assert!(
-        is_installed || std::env::var_os("MANES_TEST_CLIENTS").is_none(),
-        "run `./justw setup-clients`"
-    );
     if !is_installed {
         manes_tests::skip("run `./justw setup-clients`");
     }

@@ -4,8 +4,7 @@
 //! Method: the built binary runs a manifest that grants nothing but a topic. Each program reads the
 //! sources of differences between two runs (clock, randomness, hash seeds, environment) and makes
 //! the calls that std makes by itself. Python's component comes from `just setup-languages`, which
-//! needs a network. Where it is missing, its tests are skipped, unless
-//! `MANES_TEST_LANGUAGES` is set.
+//! needs a network. Where it is missing, its tests are skipped.
 
 mod hot_load;
 mod overlap;

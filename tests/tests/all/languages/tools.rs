@@ -8,8 +8,7 @@ fn folder() -> PathBuf {
     repository().join("target/languages")
 }
 
-/// Gives the tools to a desk. Returns false if they are missing. That is an error if `MANES_TEST_LANGUAGES` is
-/// set.
+/// Gives the tools to a desk. Returns false if they are missing.
 pub(crate) fn install(desk: &Desk) -> bool {
     let tools = folder().join("tools");
     if tools.is_dir() {
@@ -22,11 +21,7 @@ pub(crate) fn install(desk: &Desk) -> bool {
 
 /// Reports that a test cannot run without a file.
 pub(crate) fn skip(file: &Path) {
-    let missing = format!("{} is missing: run `just setup-languages`", file.display());
-    assert!(
-        std::env::var_os("MANES_TEST_LANGUAGES").is_none(),
-        "{missing}"
-    );
+    eprintln!("{} is missing", file.display());
     manes_tests::skip("run `./justw setup-languages`");
 }
 
