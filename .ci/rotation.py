@@ -26,8 +26,9 @@ RECORD = Path("tests/passed.json")
 LOGS = Path("target/rotation")
 # The gate checks the manual for each commit. Only the parts that run its commands count it as code.
 MANUAL = re.compile(r"docs/|[^/]+\.md$")
-# The time limit of a part that states none. It does not include the recipes that the part needs.
+# The time limit of a part that states none, and the separate limit of the recipes that it needs.
 MINUTES = 60
+RECIPES_MINUTES = 180
 # nextest gives its tests ten seconds to end.
 GRACE_S = 15
 SHOWN_LINES = 60
@@ -133,13 +134,13 @@ def state(part: Part, last: Pass | None) -> str:
     return "passed" if last and last["code"] == code(part) else "due"
 
 
-def failure(command: str, log: Path, minutes: float | None) -> str | None:
+def failure(command: str, log: Path, minutes: float) -> str | None:
     """Says why a command has failed. It leaves no process of its group behind, also when this script is interrupted."""
     with log.open("wb") as file:
         shell = ["bash", "-euo", "pipefail", "-c", command]
         process = subprocess.Popen(shell, stdin=subprocess.DEVNULL, stdout=file, stderr=file, start_new_session=True)
     try:
-        status = process.wait(minutes and 60 * minutes)
+        status = process.wait(60 * minutes)
         return f"exit code {status}" if status else None
     except subprocess.TimeoutExpired:
         return f"it has not ended within {minutes} minutes"
@@ -164,11 +165,12 @@ def run(part: Part, prepared: set[str]) -> None:
     log = LOGS / f"{part.name.replace('/', '-')}.log"
     print(f"== {part.name}, with its output in {log}", flush=True)
     recipes = [recipe for recipe in part.needs.split() if f"{recipe} {tested}" not in prepared]
-    problem = failure(f"./justw {' '.join(recipes)}", log, None) if recipes else None
+    problem = failure(f"./justw {' '.join(recipes)}", log, RECIPES_MINUTES) if recipes else None
     began = time.monotonic()
     if not problem:
         prepared.update(f"{recipe} {tested}" for recipe in recipes)
-        problem = failure(part.run, log, part.minutes)
+        # The seeds follow the code, so that a commit of the record cannot hide a failure.
+        problem = failure(f"export MANES_ROTATION={int(tested[:6], 16)}; {part.run}", log, part.minutes)
     seconds = round(time.monotonic() - began)
     if problem:
         print(*log.read_text(errors="replace").splitlines()[-SHOWN_LINES:], sep="\n")

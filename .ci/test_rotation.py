@@ -99,6 +99,15 @@ class Rotation(unittest.TestCase):
         fault.unlink()
         self.assertEqual(self.rotate("soak"), ["a"])
 
+    def test_the_seeds_change_only_with_the_code(self):
+        self.parts(a="echo $MANES_ROTATION >> target/ran")
+        first = self.rotate("soak")
+        self.commit()
+        self.assertEqual(self.rotate("--again", "soak"), first)
+        self.write("lib.rs", "new")
+        self.commit()
+        self.assertNotEqual(self.rotate("soak"), first)
+
     def test_a_failed_recipe_fails_each_part_that_needs_it(self):
         self.parts("needs = 'broken'", a="true", b="true")
         self.assertEqual(self.rotate("soak", code=1), [])

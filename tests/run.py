@@ -98,6 +98,8 @@ def nextest(totals: Totals, filters: list[str]) -> None:
         failed = int(report["failures"]) + int(report["errors"])
         totals.passed += int(report["tests"]) - failed
         totals.failed += failed
+        # The next part would overwrite the times of this one.
+        REPORT.replace(REPORT.with_stem(f"junit-{PART or 'all'}"))
         totals.ignored += [(test, IGNORED) for test in ignored_by_nextest(filters)]
 
 

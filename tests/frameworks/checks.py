@@ -243,7 +243,7 @@ WITH_MODELS: dict[str, Check] = {
     "refused/uncaught": uncaught,
 }
 # These samples run each check with each provider. In the others, the checks of `REPEATED` would only repeat them.
-IN_ALL_FORMATS = {"python/openai", "python/anthropic", "python/agents"}
+IN_ALL_FORMATS = {"python/openai", "python/anthropic", "python/agents", "typescript/openai"}
 REPEATED = {
     "concurrent/messages",
     "concurrent/responses",
