@@ -202,16 +202,20 @@ fn a_command_counts_once_after_a_kill_at_each_sync() {
         .ok();
     coder.sh("--thread t", "touch log");
     let (mut lines, mut lost_outcomes) = (Vec::new(), 0);
-    for sync in (1..).map(|sync: u32| sync.to_string()) {
-        let command = json!({ "command": format!("echo {sync} >> log") });
+    let (mut sync, mut rounds) = (0, 0);
+    // On a busy machine, a step and its outcome can share a sync. Another round then tries each sync again.
+    while rounds == 0 || (lost_outcomes == 0 && rounds < 10) {
+        sync += 1;
+        let line = format!("{rounds}-{sync}");
+        let command = json!({ "command": format!("echo {line} >> log") });
         let add = || {
             coder
-                .manes(&format!("run --thread t --id {sync} add"))
+                .manes(&format!("run --thread t --id {line} add"))
                 .arg(command.to_string())
         };
         let dying = add()
             .env("LD_PRELOAD", &library)
-            .env("LAST_SYNC", &sync)
+            .env("LAST_SYNC", sync.to_string())
             .start()
             .end("the host");
         let last = coder
@@ -223,9 +227,9 @@ fn a_command_counts_once_after_a_kill_at_each_sync() {
         lost_outcomes +=
             u32::from(last["kind"] == "workspace" && last.to_string().contains("exit code"));
         assert_eq!(add().ok().json()["exit_code"], 0);
-        lines.push(sync);
+        lines.push(line);
         if dying.code.is_some() {
-            break;
+            (sync, rounds) = (0, rounds + 1);
         }
     }
     assert_eq!(coder.sh("--thread t", "cat log"), lines.join("\n"));
