@@ -165,7 +165,12 @@ def run(part: Part, prepared: set[str]) -> None:
     log = LOGS / f"{part.name.replace('/', '-')}.log"
     print(f"== {part.name}, with its output in {log}", flush=True)
     recipes = [recipe for recipe in part.needs.split() if f"{recipe} {tested}" not in prepared]
-    problem = failure(f"./justw {' '.join(recipes)}", log, RECIPES_MINUTES) if recipes else None
+    problem = None
+    if recipes:
+        # Another call of this script may be installing into the same folders.
+        with (LOGS / "recipes.lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            problem = failure(f"./justw {' '.join(recipes)}", log, RECIPES_MINUTES)
     began = time.monotonic()
     if not problem:
         prepared.update(f"{recipe} {tested}" for recipe in recipes)
