@@ -119,7 +119,16 @@ impl Host {
     }
 
     /// Plans the deployment of these components and checks the complete result.
-    pub(super) async fn plan(
+    pub(super) fn plan<'a>(
+        &'a self,
+        registry: &'a Registry,
+        manifest: Arc<Manifest>,
+        components: LoadedComponents,
+    ) -> BoxFuture<'a, Result<DeploymentPlan, HostError>> {
+        Box::pin(self.plan_all(registry, manifest, components))
+    }
+
+    async fn plan_all(
         &self,
         registry: &Registry,
         manifest: Arc<Manifest>,
