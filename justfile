@@ -4,6 +4,8 @@ set shell := ["bash", "-euo", "pipefail", "-c"]
 
 # A selection of packages would change the features of libraries, and so compile wasmtime again.
 workspace := "--workspace --locked"
+# Without the features that only shorten builds, this is the program of `cargo install`, and the two share their libraries.
+optimised := "--release --workspace --exclude manes-features --locked"
 programs := "--bin manes --bin manes-verify"
 # The linters check only files that this commit does not have.
 lint_since := "c28574e"
@@ -30,7 +32,7 @@ dev:
 
 # Build the optimised host and the benchmarks in `target/release`.
 build:
-    cargo build --release {{workspace}}
+    cargo build {{optimised}}
 
 # Run the unit, property, integration and second-verifier tests, except those of tests/long.toml.
 test: build-tests
@@ -339,11 +341,11 @@ soak: (rotation "--again" "soak")
 
 [private]
 build-soak: build fixtures setup-tests setup-languages
-    cargo test --release {{workspace}} --test all --test sim --no-run
+    cargo test {{optimised}} --test all --test sim --no-run
 
 [private]
 soak-tests FILTER:
-    MANES_SOAK=1 cargo nextest run --release {{workspace}} --test all --test sim --profile soak --no-capture --filterset {{quote(FILTER)}}
+    MANES_SOAK=1 cargo nextest run {{optimised}} --test all --test sim --profile soak --no-capture --filterset {{quote(FILTER)}}
 
 # To fuzz only some targets, add their names: `./justw fuzz 600 receipt`.
 # Fuzz the parsers of untrusted input, SECONDS per target: `./justw fuzz 600`.
