@@ -113,6 +113,16 @@ class Rotation(unittest.TestCase):
         self.assertEqual(self.rotate("soak", code=1), [])
         self.assertEqual(self.output.count("has failed"), 2)
 
+    def test_two_calls_install_one_after_the_other_and_keep_both_results(self):
+        self.write("justw", "#!/bin/sh\nmkdir target/installing && sleep 0.5 && rmdir target/installing\n")
+        # Each part ends only if the other one runs beside it.
+        meet = "touch target/{}; until test -e target/{}; do sleep 0.02; done"
+        self.parts("needs = 'build'\nminutes = 0.5", a=meet.format("a", "b"), b=meet.format("b", "a"))
+        with subprocess.Popen([*COMMAND, "soak/a"], cwd=self.root, stdout=subprocess.DEVNULL) as other:
+            self.rotate("soak/b")
+        self.assertEqual(other.returncode, 0)
+        self.rotate("--status", "soak")
+
     def test_a_hang_fails_and_leaves_no_process(self):
         self.parts("needs = ''\nminutes = 0.05", a="sleep 600 & echo $! > target/pid; wait")
         self.rotate("soak", code=1)
