@@ -2,7 +2,8 @@
 //! `./justw fuzz` builds everything that this program needs.
 //!
 //! The targets of `manes_fuzz` run under libFuzzer, each in its own process. The targets of
-//! `manes_tests::fuzz` run in this process. Inputs that fail are kept in `target/fuzz/found`.
+//! `manes_tests::fuzz` run in this process. Inputs that fail are kept in `target/fuzz/found`,
+//! and each later run begins with them.
 
 use anyhow::{Context as _, Result, ensure};
 use manes_format::ids::Digest;
@@ -12,7 +13,7 @@ use std::env::consts::ARCH;
 use std::fs::File;
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
@@ -94,10 +95,6 @@ fn place(name: &str) -> Result<PathBuf> {
     Ok(folder)
 }
 
-fn files(folder: &Path) -> Result<usize> {
-    Ok(std::fs::read_dir(folder)?.count())
-}
-
 fn under_libfuzzer(target: &Target, seconds: u64) -> Result<FuzzSummary> {
     let name = target.name;
     let corpus = place(&format!("corpus/{name}"))?;
@@ -107,13 +104,12 @@ fn under_libfuzzer(target: &Target, seconds: u64) -> Result<FuzzSummary> {
     for (number, seed) in (target.seeds)().iter().enumerate() {
         std::fs::write(seeds.join(number.to_string()), seed)?;
     }
-    let before = files(&found)?;
     let binary = root().join(format!(
         "target/fuzz/{ARCH}-unknown-linux-gnu/release/{name}"
     ));
     let mut command = Command::new(&binary);
     command
-        .args([&corpus, &seeds])
+        .args([&corpus, &seeds, &found])
         .arg(format!("-max_total_time={seconds}"))
         .arg(format!("-timeout={INPUT_SECONDS_MAX}"));
     command
@@ -124,7 +120,8 @@ fn under_libfuzzer(target: &Target, seconds: u64) -> Result<FuzzSummary> {
         .status()
         .with_context(|| format!("failed to start {}; use ./justw fuzz", binary.display()))?;
     let output = String::from_utf8_lossy(&std::fs::read(&log)?).into_owned();
-    let findings = files(&found)? - before;
+    // libFuzzer ends at its first finding.
+    let findings = usize::from(output.contains("Test unit written to"));
     ensure!(
         status.success() || findings > 0,
         "{name} ended with {status}: see {}",
@@ -162,14 +159,17 @@ fn here(target: &Target, seconds: u64) -> Result<FuzzSummary> {
     let seed = given_seed.unwrap_or_else(|| RandomState::new().build_hasher().finish());
     println!("{}: MANES_SEED={seed}", target.name);
     let found = place(&format!("found/{}", target.name))?;
+    let mut earlier = std::fs::read_dir(&found)?
+        .map(|entry| std::fs::read(entry?.path()))
+        .collect::<Result<Vec<_>, _>>()?;
     let mut next = inputs(target, seed)?;
     let begin = Instant::now();
     let mut outcome = FuzzSummary {
         executions: 0,
         findings: 0,
     };
-    while begin.elapsed() < Duration::from_secs(seconds) {
-        let input = next()?;
+    while !earlier.is_empty() || begin.elapsed() < Duration::from_secs(seconds) {
+        let input = earlier.pop().map_or_else(&mut next, Ok)?;
         // The input is written before it is used, because it may end this process.
         let file = found.join(Digest::of(&input).short());
         std::fs::write(&file, &input)?;
