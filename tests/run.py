@@ -28,10 +28,11 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 ROOT = Path(__file__).resolve().parents[1]
-REPORT = ROOT / "target/nextest/default/junit.xml"
 # A selection of packages would change the features of libraries, and so compile wasmtime again.
 WORKSPACE = ["--workspace", "--locked"]
 PART = os.environ.get("MANES_TEST_PART", "")
+# It lists the time of each test. Several parts can run at once, so each writes its own.
+REPORT = ROOT / f"target/nextest/default/junit-{PART or 'all'}{'-portable' * ('MANES_TEST_PORTABLE' in os.environ)}.xml"
 IGNORED = "marked with `ignore` in the source"
 # The time limit for each program of quick tests that nextest does not run. They take seconds.
 QUICK_LIMIT_S = 300
@@ -91,15 +92,16 @@ def in_part(totals: Totals, filters: list[str]) -> list[str]:
 
 def nextest(totals: Totals, filters: list[str]) -> None:
     REPORT.unlink(missing_ok=True)
-    command = ["cargo", "nextest", "run", *WORKSPACE, "--no-tests", "pass", "--", *filters]
-    totals.is_ok &= subprocess.run(command, check=False).returncode == 0
+    with tempfile.NamedTemporaryFile("w", suffix=".toml") as config:
+        print(f'[profile.default.junit]\npath = "{REPORT.name}"', file=config, flush=True)
+        options = ["--no-tests", "pass", "--tool-config-file", f"manes:{config.name}"]
+        ran = subprocess.run(["cargo", "nextest", "run", *WORKSPACE, *options, "--", *filters], check=False)
+    totals.is_ok &= ran.returncode == 0
     if REPORT.exists():
         report = ElementTree.parse(REPORT).getroot().attrib
         failed = int(report["failures"]) + int(report["errors"])
         totals.passed += int(report["tests"]) - failed
         totals.failed += failed
-        # The next part would overwrite the times of this one.
-        REPORT.replace(REPORT.with_stem(f"junit-{PART or 'all'}"))
         totals.ignored += [(test, IGNORED) for test in ignored_by_nextest(filters)]
 
 
