@@ -10,7 +10,7 @@ programs := "--bin manes --bin manes-verify"
 # The linters check only files that this commit does not have.
 lint_since := "c28574e"
 # The commit of the last release, from which `soak` upgrades.
-released := "b185fa6a"
+released := "be2f3dc5"
 wasm := "wasm32-wasip2"
 
 # List the tasks.
@@ -320,7 +320,7 @@ compare-teams *ARGS: build guests
 build-released:
     mkdir -p target/releases/{{released}}
     git archive {{released}} | tar --extract --directory target/releases/{{released}}
-    cd target/releases/{{released}} && CARGO_INCREMENTAL=0 cargo build --locked --package manes
+    cd target/releases/{{released}} && CARGO_INCREMENTAL=0 cargo build {{workspace}} --bin manes
 
 # Run one day of the bad week on three partitions: `./justw week-partitions`, or `./justw week-partitions --seed 7`.
 [positional-arguments]

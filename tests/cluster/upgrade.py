@@ -106,20 +106,12 @@ async def say(cluster: Cluster, host: Host, texts: str, waits: bool = True) -> N
 
 
 async def change_agents(leader: Host) -> None:
-    """Adds a program and a role, and tries a rule that the earlier release lacks."""
+    """Adds a program and a role."""
     file = leader.folder / "manes.toml"
     (leader.folder / "teller.js").write_text(TELLER)
-    text = file.read_text() + NEW_AGENTS
-    file.write_text(text)
+    file.write_text(file.read_text() + NEW_AGENTS)
     await build(leader.folder, leader.program)
     await leader.manes("apply")
-    file.write_text(f'{text}tools = ["shop/*"]\nrestrict = ["shop/refund never"]\n')
-    try:
-        answer = await leader.manes("apply")
-    except Failed as error:
-        answer = str(error)
-    if "runs an earlier version" not in answer:
-        raise Failed(f"a new rule was not refused: {answer}")
 
 
 async def take_over_after_changes(new: Path, old: Path) -> None:
