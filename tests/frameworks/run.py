@@ -51,6 +51,7 @@ def parse() -> tuple[argparse.Namespace, Plan, list[str]]:
     option("names", nargs="*", metavar="NAME", help="only these samples: python, langgraph or python/langgraph")
     option("--check", action="append", default=[], metavar="NAME", help="only these checks: crash or tools/chat")
     option("--list", action="store_true", help="list the samples and their checks")
+    option("--install", action="store_true", help="only install the libraries of the samples")
     option("--measure", action="store_true", help="print a table of times and sizes instead of checking")
     option("--manes", type=Path, default=ROOT / "target/debug/manes", metavar="BINARY", help="the binary to test")
     option("--home", type=Path, default=home, metavar="FOLDER", help="the MANES_HOME for compilers and caches")
@@ -157,8 +158,14 @@ def main() -> None:
     # Stop the host also when this process is terminated.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     languages = {sample.language for sample in plan} | {UNIT_TESTS[name] for name in units}
+    WORK.mkdir(parents=True, exist_ok=True)
     for language in languages:
-        language.install()
+        # Another run may be installing the same libraries.
+        with (WORK / f"{language.name}.lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            language.install()
+    if arguments.install:
+        return
     failed = []
     if arguments.measure:
         measure.print_head()

@@ -8,8 +8,10 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 /// Skips the calling test where the host refuses all confined programs.
 pub(crate) fn can_confine() -> bool {
     let can = manes_system::os::is_linux();
-    if !can {
-        manes_tests::skip("use Linux, without MANES_TEST_PORTABLE");
+    if !cfg!(target_os = "linux") {
+        manes_tests::skip("use Linux");
+    } else if !can {
+        manes_tests::skipped::leave_to("test");
     }
     can
 }
