@@ -140,6 +140,13 @@ test-guests:
 test-interpreters:
     cd host/build/interpreters && PYTHONPATH=../../../sdk-guest/python python3 -B -m unittest --quiet && node --test
 
+# The short tests use the Python of the machine. This needs micromamba.
+# Run the unit tests of the Python SDK on the version of the sandbox.
+test-sandbox-python:
+    [ -x target/python/bin/python ] || micromamba create --yes --quiet --prefix "$PWD/target/python" --channel conda-forge python=3.14 pip
+    target/python/bin/python -m pip install --quiet numpy==2.4.6 pytest==9.0.2 wasmtime==51.0.0
+    cd sdk-guest/python && ../../target/python/bin/python -B -m pytest --quiet -p no:cacheprovider
+
 # Test the script of the rotation.
 test-ci:
     python3 -B .ci/test_rotation.py --quiet

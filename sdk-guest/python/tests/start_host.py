@@ -1,5 +1,6 @@
 """Runs each program for two events, with and without a prepared start. Prints what the host would see."""
 
+import asyncio
 import builtins
 import gc
 import json
@@ -47,9 +48,11 @@ def set_up():
     unseen.skip_loaded_modules()
 
 
-def handle(thread, is_prepared, state):
+def handle(thread, is_prepared, state, loop):
     # A real fork seeds this generator, and a new instance does not.
     random.setstate(state)
+    # Since Python 3.12, it also makes asyncio forget its loop.
+    asyncio.set_event_loop(loop)
     os.urandom = random.Random(str(thread)).randbytes
     with open("output", "w") as output:
         os.dup2(output.fileno(), 1)
@@ -61,7 +64,8 @@ def handle(thread, is_prepared, state):
 
 
 def events(is_prepared):
-    return [forked(handle, thread, is_prepared, random.getstate()) for thread in ("a", None)]
+    loop = asyncio.get_event_loop() if is_prepared else None
+    return [forked(handle, thread, is_prepared, random.getstate(), loop) for thread in ("a", None)]
 
 
 def prepare(traces):
