@@ -4,7 +4,7 @@ set shell := ["bash", "-euo", "pipefail", "-c"]
 
 # A selection of packages would change the features of libraries, and so compile wasmtime again.
 workspace := "--workspace --locked"
-# Without the features that only shorten builds, this is the program of `cargo install`, and the two share their libraries.
+# Without the features that only shorten builds, this is the program that `cargo install` builds.
 optimised := "--release --workspace --exclude manes-features --locked"
 programs := "--bin manes --bin manes-verify"
 # The linters check only files that this commit does not have.
@@ -140,8 +140,8 @@ test-guests:
 test-interpreters:
     cd host/build/interpreters && PYTHONPATH=../../../sdk-guest/python python3 -B -m unittest --quiet && node --test
 
-# The short tests use the Python of the machine. This needs micromamba.
-# Run the unit tests of the Python SDK on the version of the sandbox.
+# This needs micromamba. The short tests run the same tests on the machine's Python.
+# Run the unit tests of the Python SDK on the sandbox's version of Python.
 test-sandbox-python:
     [ -x target/python/bin/python ] || micromamba create --yes --quiet --prefix "$PWD/target/python" --channel conda-forge python=3.14 pip
     target/python/bin/python -m pip install --quiet numpy==2.4.6 pytest==9.0.2 wasmtime==51.0.0

@@ -83,7 +83,10 @@ def in_part(totals: Totals, filters: list[str]) -> list[str]:
         return filters
     long = {name: parts for name, parts in long_tests().items() if not filters or any(word in name for word in filters)}
     if PART != "short":
-        return [name for name, parts in long.items() if PART in parts] or sys.exit(f"no long test belongs to {PART}")
+        chosen = [name for name, parts in long.items() if PART in parts]
+        if unused := [word for word in filters if not any(word in name for name in chosen)]:
+            sys.exit(f"no test of the part {PART} has a name that contains {' or '.join(unused)}")
+        return chosen or sys.exit(f"no long test belongs to {PART}")
     for name, parts in long.items():
         recipe = "test-gate" if "gate" in parts else "rotation"
         totals.ignored.append((name, f"long tests, which `./justw {recipe}` runs"))

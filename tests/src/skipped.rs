@@ -24,6 +24,21 @@ pub fn leave_to(recipe: &str) {
     note(&format!("run `./justw {recipe}`"), "");
 }
 
+/// True if the host uses the facilities of Linux. Otherwise it reports that the current test is skipped.
+///
+/// # Panics
+/// Panics in a strict run on another system.
+#[must_use]
+pub fn uses_linux() -> bool {
+    let uses = manes_system::os::is_linux();
+    if !cfg!(target_os = "linux") {
+        skip("use Linux");
+    } else if !uses {
+        note("unset MANES_TEST_PORTABLE", "");
+    }
+    uses
+}
+
 /// Reports each test that another runner has skipped inside the current test.
 ///
 /// It reads the output of Node.js, `go test -v`, `zig test` and `pytest -rs --no-fold-skipped`.

@@ -111,7 +111,8 @@ fn under_libfuzzer(target: &Target, seconds: u64) -> Result<FuzzSummary> {
     command
         .args([&corpus, &seeds, &found])
         .arg(format!("-max_total_time={seconds}"))
-        .arg(format!("-timeout={INPUT_SECONDS_MAX}"));
+        .arg(format!("-timeout={INPUT_SECONDS_MAX}"))
+        .args(std::env::var("MANES_SEED").map(|seed| format!("-seed={seed}")));
     command
         .arg(format!("-artifact_prefix={}/", found.display()))
         .stdout(Stdio::null())

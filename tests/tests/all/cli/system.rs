@@ -7,13 +7,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 
 /// Skips the calling test where the host refuses all confined programs.
 pub(crate) fn can_confine() -> bool {
-    let can = manes_system::os::is_linux();
-    if !cfg!(target_os = "linux") {
-        manes_tests::skip("use Linux");
-    } else if !can {
-        manes_tests::skipped::leave_to("test");
-    }
-    can
+    manes_tests::skipped::uses_linux()
 }
 
 #[test]

@@ -6,7 +6,7 @@
 use super::{swap_out, while_compacting};
 use manes_engine::sandbox::memory::{GuestMemory, Lanes};
 use manes_system::os::memory::{Image, can_move_pages};
-use manes_tests::skip;
+use manes_tests::skipped::{skip, uses_linux};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -134,6 +134,9 @@ fn is_accessible(memory: &GuestMemory) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_small_guest_that_waits_loses_its_lane() -> Result<()> {
+    if !uses_linux() {
+        return Ok(());
+    }
     if !can_move_pages() {
         skip("lanes need Linux 5.13");
         return Ok(());

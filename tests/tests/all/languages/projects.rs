@@ -210,7 +210,7 @@ fn unit_tests(folder: &Path, command: &str) {
         .args(["-c", command])
         .ok();
     let need = match command.starts_with("pytest") {
-        true => "run `./justw frameworks python/unit`, which has more libraries".to_owned(),
+        true => "run `./justw rotation frameworks/python/unit outside/python`".to_owned(),
         false => format!("see the conditions of these tests of `{command}`"),
     };
     manes_tests::skipped::report_inner(&(ran.stdout + &ran.stderr), &need);

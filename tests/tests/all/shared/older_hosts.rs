@@ -1,4 +1,4 @@
-//! A leader writes nothing that a running host of version 0.4.0 would misread. `tests/cluster/upgrade.py` uses a real one.
+//! A leader writes nothing that a running host of version 0.4.0 would misread.
 
 use super::server::NatsServer;
 use super::{manes, manifest};
