@@ -38,7 +38,7 @@ build:
 test: build-tests
     MANES_TEST_PART=short python3 tests/run.py --all
 
-# Run the long tests of tier 1, which `.ci/run` demands of each commit.
+# Run those long tests of tier 1 that `.ci/run` demands of each commit.
 test-gate: build-tests
     MANES_TEST_PART=gate python3 tests/run.py
 
@@ -95,7 +95,8 @@ test-packages *ARGS:
     python3 tests/packages/run.py "$@"
 
 # Build and test the packages of a release, unless a part of the rotation has not passed on this code.
-release: (rotation "--status") dist test-packages
+release: && dist test-packages
+    @python3 -B .ci/rotation.py --status || { echo "a release needs every part to have passed; run \`./justw rotation\`" >&2; exit 1; }
 
 # Add the WebAssembly target to the Rust installation, if it is missing.
 setup:

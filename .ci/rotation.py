@@ -1,7 +1,7 @@
 """Runs the tests that the gate of `.ci/run` leaves out, and notes on which commit each part has passed.
 
 A part is due until it has passed on the code of this checkout, so the next call continues an interrupted one.
-The exit code is 0 only if no chosen part is due. `./justw rotation` calls this script.
+The exit code is 0 only if no chosen part is due.
 """
 
 import argparse
