@@ -68,6 +68,22 @@ pub fn key(byte: u8) -> SigningKey {
     SigningKey::from_bytes(&[byte; 32])
 }
 
+/// Returns the last key in the table of envelopes in FORMAT.md.
+///
+/// # Panics
+/// If the table does not exist.
+#[must_use]
+pub fn last_key() -> u64 {
+    let (_, rest) = FORMAT
+        .split_once("| key | name | type | kinds that set it |\n")
+        .expect("the table is there");
+    rest.lines()
+        .take_while(|line| !line.is_empty())
+        .filter_map(|row| row.split('|').nth(1)?.trim().parse().ok())
+        .max()
+        .expect("it has keys")
+}
+
 /// Returns the bytes of the vectors in a chapter of FORMAT.md. Lines whose value is not hex are
 /// skipped.
 ///

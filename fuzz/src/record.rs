@@ -3,14 +3,15 @@
 //! An accepted item must have exactly this encoding. The decoder for envelopes must agree with the
 //! decoder for arbitrary items.
 
-use crate::golden::{golden, vectors};
+use crate::golden::{golden, last_key, vectors};
 use manes_format::block::StoredBody;
 use manes_format::cbor::CborError;
 use manes_format::cbor::Item;
 use manes_format::record::Envelope;
+use std::sync::LazyLock;
 
 /// The last envelope key that this version knows.
-const KEY_LAST: u64 = 34;
+static KEY_LAST: LazyLock<u64> = LazyLock::new(last_key);
 
 /// Reads the input as an item and as an envelope.
 ///
@@ -26,7 +27,7 @@ pub fn check(data: &[u8]) {
         );
         let _for_people = item.to_json();
     }
-    let is_unknown = |key: &Item| matches!(key, Item::Uint(n) if *n > KEY_LAST);
+    let is_unknown = |key: &Item| matches!(key, Item::Uint(n) if *n > *KEY_LAST);
     match (Envelope::decode(data), item) {
         (Ok(envelope), Ok(Item::Map(pairs))) => {
             let Ok(Item::Map(known)) = Item::decode(&envelope.encode()) else {
