@@ -173,6 +173,8 @@ PyObject *PyErr_Format(PyObject *, const char *, ...);
 PyObject *PyErr_NoMemory(void);
 PyObject *PyErr_Occurred(void);
 void PyErr_SetString(PyObject *, const char *);
+int Py_EnterRecursiveCall(const char *);
+void Py_LeaveRecursiveCall(void);
 
 /* Numbers */
 
@@ -212,6 +214,7 @@ typedef struct {
 #define PyBytes_GET_SIZE PyBytes_Size
 
 char *PyBytes_AsString(PyObject *);
+int PyBytes_AsStringAndSize(PyObject *, char **, Py_ssize_t *);
 Py_ssize_t PyBytes_Size(PyObject *);
 PyObject *PyBytes_FromObject(PyObject *);
 PyObject *PyBytes_FromString(const char *);
