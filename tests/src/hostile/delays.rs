@@ -15,14 +15,16 @@ const FACTOR: u32 = 5;
 /// The delays in one measurement.
 #[derive(Debug)]
 pub(super) struct Delays {
-    /// The 99th percentile of the neighbour's waits beside a harmless agent. It stays on the wall
-    /// clock, because the readings are too coarse to correct such short waits.
+    /// The 99th percentile of the neighbour's waits beside a harmless agent. Only stops of a core
+    /// are taken from it, because the readings are too coarse to correct such short waits.
     pub(super) calm: Duration,
     /// The same during the attack, in the host's own time.
     pub(super) attacked: Duration,
     /// The longest time for which an attempt went on after its deadline.
     pub(super) late: Duration,
     late_agent: String,
+    /// Whether cores were stopped for so much of the attack that the rest proves nothing.
+    mostly_stopped: bool,
 }
 
 impl Delays {
@@ -42,15 +44,20 @@ impl Delays {
             (heavy.min(light).min(host), attempt.agent.as_str())
         });
         let (late, agent) = late.max().unwrap_or_default();
+        let length = |span: &Range<u64>| Duration::from_nanos(span.end.saturating_sub(span.start));
         let calm = calm
             .iter()
-            .map(|wait| Duration::from_nanos(wait.end.saturating_sub(wait.start)));
+            .map(|wait| length(wait).saturating_sub(own.host.stopped(wait)));
+        let began = attacked.iter().map(|wait| wait.start).min();
+        let ended = attacked.iter().map(|wait| wait.end).max();
+        let attack = began.unwrap_or_default()..ended.unwrap_or_default();
         let attacked = attacked.iter().map(|wait| own.host.during(wait));
         Self {
             calm: p99(calm.collect()).unwrap_or_default(),
             attacked: p99(attacked.collect()).unwrap_or(Duration::MAX),
             late,
             late_agent: agent.to_owned(),
+            mostly_stopped: own.host.stopped(&attack) * 2 > length(&attack),
         }
     }
 
@@ -59,6 +66,9 @@ impl Delays {
         let mut over = Vec::new();
         if self.attacked > self.calm * FACTOR {
             over.push("the neighbour waited too long".to_owned());
+        }
+        if self.mostly_stopped {
+            over.push("the hypervisor stopped the machine for most of the attack".to_owned());
         }
         if self.late > DEADLINE_TOLERANCE {
             let (agent, ms) = (&self.late_agent, self.late.as_millis());
@@ -152,6 +162,33 @@ mod tests {
         assert_eq!(
             over(&[&[thread(25, 75); 8][..]; 4]),
             ["the neighbour waited too long"]
+        );
+    }
+
+    /// Judges a sleeping host that keeps the neighbour waiting from 100 to 200 ms of a second. The
+    /// hypervisor's counter grows by the given milliseconds at the given moments.
+    fn over_with_stolen(stolen: &[(u64, u64)]) -> Vec<String> {
+        let mut own = Clocks::new(2);
+        for end in (20..=1000).step_by(20) {
+            own.add((end - 20) * MS..end * MS, &[]);
+            let growth = stolen.iter().find(|(at, _)| *at == end);
+            own.add_stolen(growth.map_or(0, |(_, ms)| ms * MS));
+        }
+        let short = 997 * MS..1000 * MS;
+        let attacked = [100 * MS..200 * MS, short.clone()];
+        Delays::new(&own, &[short], &attacked, &[]).over()
+    }
+
+    #[test]
+    fn a_stopped_core_excuses_only_its_own_time() {
+        assert!(over_with_stolen(&[(200, 100)]).is_empty());
+        let dribbling: Vec<_> = (1..=50).map(|slice| (slice * 20, 10)).collect();
+        for stolen in [&[][..], &[(200, 30)], &[(400, 100)], &dribbling] {
+            assert_eq!(over_with_stolen(stolen), ["the neighbour waited too long"]);
+        }
+        assert_eq!(
+            over_with_stolen(&[(700, 600)]),
+            ["the hypervisor stopped the machine for most of the attack"]
         );
     }
 

@@ -6,6 +6,9 @@
 //!
 //! The threads of guests have clocks of their own, which leave out every wait for a core. The host
 //! gives these threads a low priority on purpose, and cannot end an attempt whose thread does not run.
+//!
+//! A hypervisor can also stop a whole core. Linux counts that as *stolen* time, and not as a wait of
+//! any thread, although the timers and threads of that core stand still.
 
 use manes_system::System;
 use std::collections::HashMap;
@@ -16,6 +19,8 @@ use tokio::sync::watch;
 
 /// The interval between two readings of the scheduler's counters.
 const SLICE: Duration = Duration::from_millis(20);
+/// The unit of the counters in `/proc/stat`.
+const TICK_NS: u64 = 10_000_000;
 const GUEST_THREADS: [&str; 2] = ["manes-heavy", "manes-light"];
 /// This thread wakes all the time, so its waits would excuse a host that does nothing.
 const TICKING_THREAD: &str = "manes-epochs";
@@ -35,6 +40,19 @@ struct Slice {
     span: Range<u64>,
     wanted_ns: u64,
     ran_ns: u64,
+    /// Whether the hypervisor had stopped a core.
+    stopped: bool,
+}
+
+impl Slice {
+    fn length(&self) -> u64 {
+        self.span.end - self.span.start
+    }
+
+    fn overlap(&self, span: &Range<u64>) -> u64 {
+        let end = self.span.end.min(span.end);
+        end.saturating_sub(self.span.start.max(span.start))
+    }
 }
 
 /// The clock of some threads. Moments are nanoseconds since 1970, as in the ledger.
@@ -71,6 +89,7 @@ impl Clocks {
         let (sender, receiver) = watch::channel(Self::new(cores as u64));
         std::thread::spawn(move || {
             let (mut since, mut known) = (now_ns(), HashMap::new());
+            let mut stolen = stolen_ns();
             while !sender.is_closed() {
                 std::thread::sleep(SLICE);
                 let now = now_ns().max(since);
@@ -83,7 +102,13 @@ impl Clocks {
                     }
                 });
                 let growth: Vec<_> = growth.collect();
-                sender.send_modify(|own| own.add(since..now, &growth));
+                let before = std::mem::replace(&mut stolen, stolen_ns());
+                let cores = stolen.iter().zip(before);
+                let longest = cores.map(|(now, before)| now.saturating_sub(before)).max();
+                sender.send_modify(|own| {
+                    own.add(since..now, &growth);
+                    own.add_stolen(longest.unwrap_or_default());
+                });
                 since = now;
             }
         });
@@ -98,6 +123,13 @@ impl Clocks {
         }
         self.host.add(span, threads);
     }
+
+    /// Adds the most time that was stolen from one core since the reading before the last.
+    pub(super) fn add_stolen(&mut self, stolen_ns: u64) {
+        for clock in self.guests.iter_mut().chain([&mut self.host]) {
+            clock.add_stolen(stolen_ns);
+        }
+    }
 }
 
 impl OwnTime {
@@ -107,12 +139,13 @@ impl OwnTime {
             span,
             wanted_ns: 0,
             ran_ns,
+            stopped: false,
         });
         for thread in threads {
             // A wait is counted only when it ends, so a long one belongs to earlier slices too.
             let mut rest = thread.ran_ns + thread.waited_ns;
             for slice in self.slices.iter_mut().rev() {
-                let part = rest.min(slice.span.end - slice.span.start);
+                let part = rest.min(slice.length());
                 slice.wanted_ns += part;
                 rest -= part;
                 if rest == 0 {
@@ -122,33 +155,64 @@ impl OwnTime {
         }
     }
 
+    fn add_stolen(&mut self, stolen_ns: u64) {
+        // Many short interruptions also add up to a tick now and then, but stop nothing.
+        let last = self.slices.last().map_or(0, Slice::length);
+        if stolen_ns < (2 * TICK_NS).max(last / 2) {
+            return;
+        }
+        // A stop is counted only when it ends, which may be anywhere in the last slice.
+        let mut rest = stolen_ns + SLICE.as_nanos() as u64;
+        for slice in self.slices.iter_mut().rev() {
+            slice.stopped = true;
+            rest = rest.saturating_sub(slice.length());
+            if rest < TICK_NS {
+                break;
+            }
+        }
+    }
+
+    fn slices(&self, span: &Range<u64>) -> impl Iterator<Item = &Slice> {
+        let first = self
+            .slices
+            .partition_point(|slice| slice.span.end <= span.start);
+        let later = self.slices.iter().skip(first);
+        later.take_while(|slice| slice.span.start < span.end)
+    }
+
+    /// Returns the time between two moments in which the hypervisor had stopped a core.
+    pub(super) fn stopped(&self, span: &Range<u64>) -> Duration {
+        let stopped = self.slices(span).filter(|slice| slice.stopped);
+        Duration::from_nanos(stopped.map(|slice| slice.overlap(span)).sum())
+    }
+
     /// Returns the own time between two moments.
     pub(super) fn during(&self, span: &Range<u64>) -> Duration {
         let lost = |slice: &Slice| {
-            let overlap = slice
-                .span
-                .end
-                .min(span.end)
-                .saturating_sub(slice.span.start.max(span.start));
-            let length = slice.span.end - slice.span.start;
+            let (overlap, length) = (slice.overlap(span), slice.length());
+            if slice.stopped {
+                return overlap;
+            }
             let wanted = slice.wanted_ns.min(self.cores.saturating_mul(length));
             let withheld = wanted.saturating_sub(slice.ran_ns);
             (u128::from(overlap) * u128::from(withheld) / u128::from(wanted.max(length).max(1)))
                 as u64
         };
-        let first = self
-            .slices
-            .partition_point(|slice| slice.span.end <= span.start);
-        let slices = self
-            .slices
-            .iter()
-            .skip(first)
-            .take_while(|slice| slice.span.start < span.end);
-        Duration::from_nanos(
-            span.end
-                .saturating_sub(span.start + slices.map(lost).sum::<u64>()),
-        )
+        let lost: u64 = self.slices(span).map(lost).sum();
+        Duration::from_nanos(span.end.saturating_sub(span.start + lost))
     }
+}
+
+/// Returns the time that the hypervisor has taken from each core.
+fn stolen_ns() -> Vec<u64> {
+    let counters = fs::read_to_string("/proc/stat").unwrap_or_default();
+    // The first line sums all cores.
+    let cores = counters.lines().skip(1);
+    cores
+        .take_while(|line| line.starts_with("cpu"))
+        .filter_map(|line| line.split_whitespace().nth(8)?.parse::<u64>().ok())
+        .map(|ticks| ticks * TICK_NS)
+        .collect()
 }
 
 pub(super) fn now_ns() -> u64 {

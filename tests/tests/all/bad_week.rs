@@ -30,7 +30,7 @@ fn three_hosts_refund_no_order_twice_although_the_model_tries() {
 
 #[test]
 fn a_native_program_refunds_no_order_twice_without_a_rule() {
-    if crate::cli::system::can_confine() {
+    if manes_tests::skipped::uses_linux() {
         one_day(&["--hosts", "1", "--native"]);
     }
 }

@@ -5,11 +5,6 @@ use super::desk::Desk;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
-/// Skips the calling test where the host refuses all confined programs.
-pub(crate) fn can_confine() -> bool {
-    manes_tests::skipped::uses_linux()
-}
-
 #[test]
 fn without_linux_a_confined_program_never_starts() {
     for key in [
@@ -78,7 +73,7 @@ fn an_old_python_is_named_and_a_newer_one_beside_it_is_used() {
 
 /// `None` if the test is skipped, because this machine cannot use bubblewrap.
 pub(crate) fn with_bubblewrap() -> Option<()> {
-    can_confine().then_some(())?;
+    manes_tests::skipped::uses_linux().then_some(())?;
     let probe = std::process::Command::new("bwrap")
         .args("--unshare-all --ro-bind / / --proc /proc curl --version".split(' '))
         .output();

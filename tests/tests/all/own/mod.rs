@@ -23,7 +23,7 @@ outside.reads = ["h*", "p*", "reach"]
 
 /// A built project whose section continues with `more`. `None` if this machine cannot run it.
 pub(crate) fn shop(more: &str) -> Option<Desk> {
-    crate::cli::system::can_confine().then_some(())?;
+    manes_tests::skipped::uses_linux().then_some(())?;
     let desk = Desk::new(&format!("{AGENT}{more}"));
     tools::install(&desk).then_some(())?;
     fs::create_dir(desk.folder().join("granted")).unwrap();

@@ -1,7 +1,6 @@
 use super::{call, caller, replay_without};
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::Desk;
-use crate::cli::system::can_confine;
 use crate::models::mock::{Mock, ask, clerk};
 use crate::users::manes;
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
@@ -41,7 +40,7 @@ fn desk(model: &Mock, keys: &str) -> Desk {
 
 #[test]
 fn a_program_reaches_only_what_its_section_names() {
-    if !can_confine() {
+    if !manes_tests::skipped::uses_linux() {
         return;
     }
     let (model, own) = (caller(), TcpListener::bind("127.0.0.1:0").unwrap());
@@ -92,7 +91,7 @@ fn a_program_reaches_only_what_its_section_names() {
 
 #[test]
 fn a_program_does_not_start_with_the_hosts_own_folders_or_without_landlock() {
-    if !can_confine() {
+    if !manes_tests::skipped::uses_linux() {
         return;
     }
     let model = caller();

@@ -85,7 +85,7 @@ fn a_long_attachment_is_cut_between_its_lines() {
 
 #[test]
 fn a_reader_is_confined_before_it_gets_its_file() {
-    if !crate::cli::system::can_confine() {
+    if !manes_tests::skipped::uses_linux() {
         return;
     }
     let filters = |process: u32| {
