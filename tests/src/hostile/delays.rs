@@ -68,7 +68,7 @@ impl Delays {
             over.push("the neighbour waited too long".to_owned());
         }
         if self.mostly_stopped {
-            over.push("the hypervisor stopped the machine for most of the attack".to_owned());
+            over.push("the hypervisor stopped some core for most of the attack".to_owned());
         }
         if self.late > DEADLINE_TOLERANCE {
             let (agent, ms) = (&self.late_agent, self.late.as_millis());
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stopped_core_excuses_only_its_own_time() {
+    fn a_stopped_core_excuses_only_the_time_around_its_stop() {
         assert!(over_with_stolen(&[(200, 100)]).is_empty());
         let dribbling: Vec<_> = (1..=50).map(|slice| (slice * 20, 10)).collect();
         for stolen in [&[][..], &[(200, 30)], &[(400, 100)], &dribbling] {
@@ -188,8 +188,17 @@ mod tests {
         }
         assert_eq!(
             over_with_stolen(&[(700, 600)]),
-            ["the hypervisor stopped the machine for most of the attack"]
+            ["the hypervisor stopped some core for most of the attack"]
         );
+    }
+
+    #[test]
+    fn a_stopped_core_does_not_lengthen_the_reference() {
+        let mut own = Clocks::new(2);
+        own.add(0..100 * MS, &[]);
+        own.add_stolen(90 * MS);
+        let delays = Delays::new(&own, from_ref(&(50 * MS..103 * MS)), &[], &[]);
+        assert_eq!(delays.calm, Duration::from_millis(3));
     }
 
     #[test]

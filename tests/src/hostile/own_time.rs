@@ -1,14 +1,15 @@
 //! The *own time* of a host: the wall clock, without the time that other programs took from it.
 //!
 //! Linux counts how long each thread has run, and how long it has waited for a core. A host has
-//! lost time only if its threads waited while they did not use all cores themselves. So a host that
-//! sleeps, blocks, or lets its guests displace each other has no excuse.
+//! lost time to other programs only if its threads waited while they did not use all cores themselves. So a host that
+//! sleeps, blocks, or lets its guests displace each other has no such excuse.
 //!
 //! The threads of guests have clocks of their own, which leave out every wait for a core. The host
 //! gives these threads a low priority on purpose, and cannot end an attempt whose thread does not run.
 //!
 //! A hypervisor can also stop a whole core. Linux counts that as *stolen* time, and not as a wait of
-//! any thread, although the timers and threads of that core stand still.
+//! any thread, although the timers and threads of that core stand still. No thread tells on which core it
+//! waits, so such a stop is left out for the whole host.
 
 use manes_system::System;
 use std::collections::HashMap;
@@ -92,7 +93,10 @@ impl Clocks {
             let mut stolen = stolen_ns();
             while !sender.is_closed() {
                 std::thread::sleep(SLICE);
+                let before = std::mem::replace(&mut stolen, stolen_ns());
                 let now = now_ns().max(since);
+                let cores = stolen.iter().zip(before);
+                let longest = cores.map(|(now, before)| now.saturating_sub(before)).max();
                 let growth = threads(pid).into_iter().map(|(id, time)| {
                     let before = known.insert(id, time).unwrap_or_default();
                     ThreadTime {
@@ -102,9 +106,6 @@ impl Clocks {
                     }
                 });
                 let growth: Vec<_> = growth.collect();
-                let before = std::mem::replace(&mut stolen, stolen_ns());
-                let cores = stolen.iter().zip(before);
-                let longest = cores.map(|(now, before)| now.saturating_sub(before)).max();
                 sender.send_modify(|own| {
                     own.add(since..now, &growth);
                     own.add_stolen(longest.unwrap_or_default());
@@ -124,7 +125,7 @@ impl Clocks {
         self.host.add(span, threads);
     }
 
-    /// Adds the most time that was stolen from one core since the reading before the last.
+    /// Adds the most time that was stolen from one core during the last slice.
     pub(super) fn add_stolen(&mut self, stolen_ns: u64) {
         for clock in self.guests.iter_mut().chain([&mut self.host]) {
             clock.add_stolen(stolen_ns);
@@ -161,7 +162,7 @@ impl OwnTime {
         if stolen_ns < (2 * TICK_NS).max(last / 2) {
             return;
         }
-        // A stop is counted only when it ends, which may be anywhere in the last slice.
+        // A stop is counted only when it ends, and the reading follows within its usual interval.
         let mut rest = stolen_ns + SLICE.as_nanos() as u64;
         for slice in self.slices.iter_mut().rev() {
             slice.stopped = true;

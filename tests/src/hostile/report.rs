@@ -40,7 +40,7 @@ pub struct GuestReport {
     pub peak_mib: u64,
     /// The host's memory after the attack.
     pub after_mib: u64,
-    /// The 99th percentile of the neighbour's waits beside a harmless agent, on the wall clock.
+    /// The 99th percentile of the neighbour's waits beside a harmless agent.
     pub calm_ms: f64,
     /// The same during the attack, in the host's own time.
     pub neighbour_ms: f64,
