@@ -12,7 +12,6 @@ use manes_engine::content::event::{HISTORY, THREAD, USER};
 use manes_engine::content::memory_keys::of_audience;
 use manes_engine::content::pictures::references;
 use manes_engine::content::turn::{Branch, FILES, INSTRUCTIONS, TURN, TurnMark};
-use manes_engine::provider::BoxFuture;
 use manes_engine::recorded::writes;
 use manes_format::ids::{FlowId, ThreadId};
 use manes_ledger::{Ledger, LedgerError, RecordQuery, Tag};
@@ -80,15 +79,7 @@ impl Host {
     ///
     /// # Errors
     /// As for [`Host::submit`], or [`HostError::Edit`].
-    pub fn submit_turn(
-        &self,
-        submission: Submission,
-        page: Option<Page>,
-    ) -> BoxFuture<'_, Result<SubmissionReceipt, HostError>> {
-        Box::pin(self.place_and_submit(submission, page))
-    }
-
-    async fn place_and_submit(
+    pub async fn submit_turn(
         &self,
         mut submission: Submission,
         page: Option<Page>,

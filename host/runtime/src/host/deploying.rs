@@ -119,16 +119,7 @@ impl Host {
     }
 
     /// Plans the deployment of these components and checks the complete result.
-    pub(super) fn plan<'a>(
-        &'a self,
-        registry: &'a Registry,
-        manifest: Arc<Manifest>,
-        components: LoadedComponents,
-    ) -> BoxFuture<'a, Result<DeploymentPlan, HostError>> {
-        Box::pin(self.plan_all(registry, manifest, components))
-    }
-
-    async fn plan_all(
+    pub(super) async fn plan(
         &self,
         registry: &Registry,
         manifest: Arc<Manifest>,
