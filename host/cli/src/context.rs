@@ -66,6 +66,12 @@ pub(crate) fn reader(global: &Global) -> anyhow::Result<LedgerReader> {
         std::thread::sleep(COPY_INTERVAL);
         reader.refresh()?;
     }
+    if reader.records() < records {
+        print_note!(
+            "the host on this machine has only {} of about {records} records so far, so this answer may be incomplete",
+            reader.records()
+        );
+    }
     Ok(reader)
 }
 
@@ -325,6 +331,7 @@ pub(crate) fn host_parts(wasm: &WasmEngine) -> HostParts {
 
 /// Ends the programs that this process has started.
 pub(crate) async fn close_services() {
+    manes_runtime::manifest::end_secret_commands();
     if let Some(services) = SERVICES.get() {
         services.close().await;
     }

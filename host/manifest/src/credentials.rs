@@ -1,5 +1,6 @@
 //! Reads the credentials that a manifest names. No other part of this crate runs a command or sends a request.
 
+pub(crate) mod command;
 pub(crate) mod section;
 pub(crate) mod user_secrets;
 
@@ -9,7 +10,6 @@ use manes_engine::provider::renewable::{Reading, Renewable};
 use manes_engine::provider::{SendableSecret, SendableValue};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 
 const NO_SECTION: &str = "the manifest has no section";
@@ -192,10 +192,7 @@ impl SecretSection {
             crate::text_file::read(&path)
                 .map_err(|error| format!("failed to read {}: {error}", path.display()))?
         } else if let Some((program, arguments)) = self.command.split_first() {
-            let output = Command::new(program)
-                .args(arguments)
-                .current_dir(folder)
-                .output()
+            let output = command::run(program, arguments, folder)
                 .map_err(|error| format!("failed to run {program}: {error}"))?;
             if !output.status.success() {
                 return Err(format!("{program} failed with {}", output.status));

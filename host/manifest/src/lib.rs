@@ -53,6 +53,7 @@ pub use component::{
     BUILD_FOLDER, ComponentFiles, ROLE_COMPONENT, WORKFLOW_COMPONENT, built_component,
 };
 pub use confinement::ProgramDirectory;
+pub use credentials::command::end_secret_commands;
 pub use credentials::section::{SecretReference, SecretSection, SecretValue, VariableValue};
 pub use credentials::user_secrets::{UserCredentials, UserValues};
 pub use documents::DocumentsSection;

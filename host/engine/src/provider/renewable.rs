@@ -128,7 +128,7 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
                 }
                 _ = abandoned => tracing::warn!(
                     "a server has refused a secret, and its `command` has not ended in time; \
-                     the next refusal starts it again, so end that process if it hangs"
+                     the next refusal ends it, and starts it again"
                 ),
             }
         });

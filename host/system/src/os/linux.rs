@@ -181,3 +181,12 @@ mod tests {
         );
     }
 }
+
+/// Lets the kernel kill the process of `command` when the thread that starts it has gone.
+#[expect(unsafe_code, reason = "only the child itself can ask for that")]
+pub fn end_with_this_thread(command: &mut std::process::Command) {
+    use rustix::process::{Signal, set_parent_process_death_signal};
+    use std::os::unix::process::CommandExt as _;
+    // SAFETY: The closure makes one system call, and neither allocates nor locks.
+    unsafe { command.pre_exec(|| Ok(set_parent_process_death_signal(Some(Signal::KILL))?)) };
+}

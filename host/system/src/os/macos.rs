@@ -119,3 +119,6 @@ pub(super) unsafe fn move_pages(
 ) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
+
+/// macOS cannot end a process with its parent.
+pub fn end_with_this_thread(_command: &mut std::process::Command) {}

@@ -12,8 +12,8 @@ mod process;
 
 pub use files::{SocketPath, is_deleted, raise_descriptor_limit};
 pub use native::{
-    FOLDER_ACCESS, available_bytes, is_shared_file_system, lower_thread_priority, mappings_max,
-    path_of, private_bytes, resident_bytes,
+    FOLDER_ACCESS, available_bytes, end_with_this_thread, is_shared_file_system,
+    lower_thread_priority, mappings_max, path_of, private_bytes, resident_bytes,
 };
 pub use process::{
     HELPER, helper_command, is_helper, is_signal_ignored, limit_own_memory, machine_name,
