@@ -123,6 +123,10 @@ impl ActivationState {
                 Some(NextStep::AskOperator) => Self::WaitsForDecision,
                 Some(NextStep::Finished) | None => Self::Ended,
             }),
+            // A message that could not become an event for agents.
+            RecordKind::Event if envelope.next_step == Some(NextStep::DeadLetter.number()) => {
+                Some(Self::DeadLetter)
+            }
             RecordKind::Genesis
             | RecordKind::Key
             | RecordKind::Deployment

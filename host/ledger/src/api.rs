@@ -336,6 +336,11 @@ pub trait Ledger: RecordSink {
     /// The server may still have the bodies. The next call on any leader removes them.
     fn scrub(&self) -> BoxFuture<'_, Result<(), LedgerError>>;
 
+    /// True from an erasure on a shared ledger, or from a failure of [`Ledger::scrub`], until that function has succeeded.
+    fn needs_scrub(&self) -> bool {
+        false
+    }
+
     /// Closes the ledger: writes all batches that were submitted before, signs a checkpoint and
     /// frees unused disk space. Later appends and artifacts fail with [`LedgerError::Closed`]. Reads still work.
     ///

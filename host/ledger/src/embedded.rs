@@ -26,7 +26,7 @@ use manes_format::record::Record;
 use manes_system::System;
 use manes_system::disk::MemoryDisk;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
@@ -53,6 +53,8 @@ pub struct EmbeddedLedger {
     large: Semaphore,
     /// Held while a segment is rewritten.
     erasing: tokio::sync::Mutex<()>,
+    /// True while the shared log may have bodies that this host has erased.
+    needs_scrub: AtomicBool,
 }
 
 /// The writer's thread, if it has its own. Dropping this value waits for the thread.
@@ -149,6 +151,17 @@ impl EmbeddedLedger {
         let log = self.log.as_ref().map(Weak::upgrade);
         log.map(|log| log.ok_or_else(|| self.store.ended()))
             .transpose()
+    }
+
+    async fn cut_log(&self) -> Result<(), LedgerError> {
+        let log = self.shared_log()?;
+        let cut = log.map(|log| log.prepare_cut(StoredBlocks(&self.store)));
+        if let Some(cut) = cut.transpose()?.flatten() {
+            let cut = self.ask(|reply| WriterMessage::Cut(cut, reply)).await?;
+            cut.finish();
+            self.store.note_applied_erasures();
+        }
+        Ok(())
     }
 
     fn allow_erasure(&self, erase: &EraseRequest) -> Result<(), LedgerError> {
@@ -400,6 +413,8 @@ impl Ledger for EmbeddedLedger {
                 return Ok(found);
             }
             self.allow_erasure(&erase)?;
+            self.needs_scrub
+                .store(self.log.is_some(), Ordering::Relaxed);
             self.ask_and_delay_positions(|reply| WriterMessage::EndSegment(erase.segment, reply))
                 .await?;
             let prepared = self.store.prepare_erasure(erase.segment, &erase.records)?;
@@ -420,16 +435,14 @@ impl Ledger for EmbeddedLedger {
         Box::pin(async move {
             // A cut that covers an erasure record must know it from the beginning.
             let _guard = self.erasing.lock().await;
-            if let Some(log) = self.shared_log()?
-                && let Some(cut) = log.prepare_cut(StoredBlocks(&self.store))?
-            {
-                self.ask(|reply| WriterMessage::Cut(cut, reply))
-                    .await?
-                    .finish();
-                self.store.note_applied_erasures();
-            }
-            Ok(())
+            let scrubbed = self.cut_log().await;
+            self.needs_scrub.store(scrubbed.is_err(), Ordering::Relaxed);
+            scrubbed
         })
+    }
+
+    fn needs_scrub(&self) -> bool {
+        self.needs_scrub.load(Ordering::Relaxed)
     }
 
     fn close(&self) -> BoxFuture<'_, Result<(), LedgerError>> {
@@ -474,5 +487,6 @@ pub(super) fn start(mut writer: LedgerWriter, in_task: bool) -> Result<EmbeddedL
         thread: WriterThread(thread),
         large: Semaphore::new(1),
         erasing: tokio::sync::Mutex::new(()),
+        needs_scrub: AtomicBool::new(false),
     })
 }

@@ -34,3 +34,4 @@ pub use layout::{home_of, label, of_genesis, of_ledger};
 pub use member::Member;
 pub use merge::join_deployments;
 pub use reach::is_decided;
+pub use rules::Knowledge;

@@ -5,7 +5,7 @@ use crate::layout::home_of;
 use crate::message::Message;
 use crate::peers::{Peers, TAKEOVER_MAX, unless_stopping};
 use crate::reach::{Change, Reach};
-use crate::rules::{Follower, Source};
+use crate::rules::{Follower, Knowledge, Source};
 use axum::Router;
 use axum::response::Response;
 use futures_util::future::{BoxFuture, join_all};
@@ -44,7 +44,15 @@ pub(crate) enum Role {
 
 impl Member {
     /// Makes a host that has started no attempt a part of its service. `api` contains its routes, without any authentication.
-    pub async fn join(host: Arc<Host>, api: Router, own: Partition, shared: SharedLedger) -> Self {
+    ///
+    /// # Errors
+    /// Partition 0 cannot tell whether it was restored.
+    pub async fn join(
+        host: Arc<Host>,
+        api: Router,
+        own: Partition,
+        shared: SharedLedger,
+    ) -> Result<Self, ApiError> {
         let peers = Arc::new(Peers::new(own, shared));
         let role = Arc::new(match own.number {
             0 => Role::Source(Source::new(peers.clone())),
@@ -60,8 +68,33 @@ impl Member {
             role,
             api,
         };
-        let _is_repeated = member.agree().await;
-        member
+        if let Role::Source(source) = &*member.role {
+            source.suspect(&member.host).await?;
+        }
+        if member.unheard().is_empty() {
+            let _is_repeated = member.agree().await;
+        }
+        Ok(member)
+    }
+
+    /// The partitions whose ledgers this one has to [learn from](Self::recall), because it was restored.
+    #[must_use]
+    pub fn unheard(&self) -> Vec<u32> {
+        match &*self.role {
+            Role::Source(source) => source.unheard.borrow().iter().copied().collect(),
+            Role::Follower(_) => Vec::new(),
+        }
+    }
+
+    /// Takes over the revocations, pauses and values of `once` that another partition knows.
+    ///
+    /// # Errors
+    /// This ledger or its server has failed.
+    pub async fn recall(&self, number: u32, known: &Knowledge) -> Result<(), ApiError> {
+        match &*self.role {
+            Role::Source(source) => source.recall(&self.host, number, known).await,
+            Role::Follower(_) => Ok(()),
+        }
     }
 
     /// Announces the rules, or catches up with them.
@@ -180,6 +213,14 @@ impl Member {
                 );
                 return Err(ApiError::new(ErrorCode::Malformed, message));
             }
+            Change::Revocation => {
+                let name = call.head.uri.path().rsplit('/').next().unwrap_or_default();
+                if let Some(missing) = source.block(&self.host, name).await? {
+                    let recorded = source.change(&self.host, work).await;
+                    return recorded
+                        .map_err(|error| self.revoke_later(name, &missing, &error, call.clone()));
+                }
+            }
             Change::Forget if let Some(ForgetRequest { user, dry_run }) = call.json() => {
                 if dry_run {
                     return Ok(work.await);
@@ -198,6 +239,35 @@ impl Member {
             _ => {}
         }
         source.change(&self.host, work).await
+    }
+
+    /// Keeps a token blocked until its revocation can be recorded. Returns the error that says so.
+    fn revoke_later(&self, name: &str, missing: &[u32], error: &ApiError, call: Call) -> ApiError {
+        let (member, token) = (self.clone(), name.to_owned());
+        tokio::spawn(async move {
+            let (Role::Source(source), host) = (&*member.role, &member.host) else {
+                return;
+            };
+            while !host.has_failed() && matches!(source.block(host, &token).await, Ok(Some(_))) {
+                if source
+                    .change(host, manes_server::call(&member.api, call.request()))
+                    .await
+                    .is_ok()
+                {
+                    break;
+                }
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+        });
+        let except = if missing.is_empty() {
+            String::new()
+        } else {
+            format!(", except {missing:?}")
+        };
+        unavailable(format!(
+            "the token {name} is blocked in all partitions{except}, but its revocation cannot be recorded yet: {error}. The leader of \
+             partition 0 keeps trying. If it stops before that, repeat this command"
+        ))
     }
 
     /// The answer to [`Message::Count`].
@@ -234,21 +304,26 @@ impl Service for Membership {
         home_of(user, self.peers.own.count) == self.peers.own.number
     }
 
+    fn decides_once(&self) -> bool {
+        matches!(*self.role, Role::Source(_))
+    }
+
     fn once(
         &self,
         flow: FlowId,
         step: OnceStep,
         claim: &OnceClaim,
-    ) -> Option<BoxFuture<'_, Result<(), OnceError>>> {
-        let Role::Follower(follower) = &*self.role else {
-            return None;
+    ) -> BoxFuture<'_, Result<(), OnceError>> {
+        let service = match &*self.role {
+            Role::Follower(follower) => follower.service(),
+            Role::Source(_) => None,
         };
-        let message = Message::Once(follower.service(), flow, step, claim.clone());
+        let message = Message::Once(service, flow, step, claim.clone());
         // The call path waits by itself, except to give values back.
         let patience = TAKEOVER_MAX * u32::from(step == OnceStep::GiveBack);
-        Some(Box::pin(async move {
+        Box::pin(async move {
             let asked = self.peers.ask(0, &message, patience).await;
             asked.map_err(|error| OnceError::Away(error.message))?
-        }))
+        })
     }
 }

@@ -1,6 +1,7 @@
 //! What one leader asks of another, besides the requests of clients.
 
 use crate::call::{parse, read};
+use crate::rules::Seen;
 use axum::response::Response;
 use http::{HeaderValue, Version, header};
 use manes_api::ApiError;
@@ -22,6 +23,8 @@ pub(crate) enum Message {
         number: u32,
         ledger: LedgerId,
         tokens: Vec<Digest>,
+        #[serde(default)]
+        seen: Option<Seen>,
     },
     /// To partition 0: the bytes of a project or a component.
     Artifact(Digest),
@@ -29,6 +32,8 @@ pub(crate) enum Message {
     Try(Digest),
     /// From partition 0: the rules have changed.
     CatchUp,
+    /// From partition 0: the token with this name is about to be revoked.
+    Block(String),
 }
 
 /// Lets the error of an answer cross a connection. The front door needs it to hide details from customers.

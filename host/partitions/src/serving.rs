@@ -112,6 +112,9 @@ impl Member {
         let answer = match (message, &*self.role) {
             (Message::Count(prefix), _) => json!(self.count(prefix).await?),
             (Message::CatchUp, _) => json!(self.agree().await?),
+            (Message::Block(name), _) => {
+                json!(host.block_token(&name).await.map(drop).map_err(api_error)?)
+            }
             (Message::Try(project), _) => {
                 json!(rules::try_project(&self.peers, host, project).await?)
             }
@@ -120,9 +123,10 @@ impl Member {
                     number,
                     ledger,
                     tokens,
+                    seen,
                 },
                 Role::Source(source),
-            ) => json!(source.update(host, number, ledger, &tokens).await?),
+            ) => json!(source.update(host, number, ledger, &tokens, seen).await?),
             (Message::Once(ledger, flow, step, claim), Role::Source(source)) => {
                 json!(source.once(host, ledger, flow, step, claim).await?)
             }

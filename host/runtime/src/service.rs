@@ -13,11 +13,14 @@ pub trait Service: Send + Sync + Debug {
     /// True if the events of this user belong in this host's ledger.
     fn is_home_of(&self, user: Option<&str>) -> bool;
 
-    /// Takes a step of a rule with `once`. `None` if this host's own ledger decides.
+    /// True if this host's own ledger decides about the rules with `once`.
+    fn decides_once(&self) -> bool;
+
+    /// Takes a step of such a rule in the ledger that does.
     fn once(
         &self,
         flow: FlowId,
         step: OnceStep,
         claim: &OnceClaim,
-    ) -> Option<BoxFuture<'_, Result<(), OnceError>>>;
+    ) -> BoxFuture<'_, Result<(), OnceError>>;
 }

@@ -3,7 +3,8 @@
 use super::turn::{FILES, Follows, GRAPH, TURN, TurnMark, without_modes, without_readings};
 use manes_format::cbor::Item;
 use manes_format::cbor::{CborReader, CborWriter};
-use manes_format::ids::{Digest, EventKey, FlowId, ThreadId, UserId};
+use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, ThreadId, UserId, hash};
+use manes_format::next_step::NextStep;
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -23,6 +24,10 @@ const BODY_OVERHEAD_BYTES: usize = 384;
 
 /// The extension attribute with the name of an agent. Only this agent handles the event, if it subscribes to the topic.
 pub const RECIPIENT: &str = "toagent";
+/// The recipient of a message that is kept as a dead letter. No agent can have this name.
+pub const KEPT: &str = "a person";
+/// The attribute that says why it could not become an event for agents.
+pub const REASON: &str = "manesreason";
 
 /// The extension attribute of CloudEvents with the name of the event's thread.
 pub const THREAD: &str = "partitionkey";
@@ -305,8 +310,16 @@ impl Event {
     /// The envelope of its record, without the commitment to the body.
     #[must_use]
     pub fn envelope(&self, cause: Option<Digest>) -> Envelope {
+        let is_kept = self
+            .content
+            .extensions
+            .get(RECIPIENT)
+            .is_some_and(|name| name == KEPT)
+            && self.cause.is_none();
         Envelope {
             cause,
+            activation: is_kept.then(|| ActivationId(hash("kept", &[&self.key.0]))),
+            next_step: is_kept.then_some(NextStep::DeadLetter.number()),
             flow: Some(self.flow),
             event: Some(self.key),
             topic: Some(self.topic.clone()),

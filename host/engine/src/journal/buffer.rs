@@ -5,6 +5,8 @@
 //! order: a piece is appended after the previous one, and it is not appended if the previous one
 //! failed.
 
+use super::unconfirmed::{LateOutcome, LateOutcomes, Unconfirmed};
+use manes_format::ids::{Digest, FlowId};
 use manes_format::record::Record;
 use manes_ledger::{LedgerError, RecordSink};
 use std::sync::Arc;
@@ -33,6 +35,8 @@ pub(super) struct RecordBuffer {
     sink: Arc<dyn RecordSink>,
     gathered: Vec<Record>,
     bytes: u64,
+    /// The outcomes among them that must not be lost with the ledger.
+    watched: Vec<Unconfirmed>,
     /// Kept until the next piece is passed on. A task that waits for this piece may be dropped, but
     /// the next piece must still come after it.
     last: Option<PendingAppend>,
@@ -45,6 +49,7 @@ impl RecordBuffer {
             sink,
             gathered: first.into_iter().collect(),
             bytes,
+            watched: Vec::new(),
             last: None,
         }
     }
@@ -52,6 +57,21 @@ impl RecordBuffer {
     pub(super) fn push(&mut self, record: Record) {
         self.bytes += stored_bytes(&record);
         self.gathered.push(record);
+    }
+
+    /// Adds the collected record with this leaf hash to `late`, unless the ledger takes it.
+    pub(super) fn watch(&mut self, leaf: Digest, flow: FlowId, late: &LateOutcomes) {
+        if let Some(record) = self
+            .gathered
+            .iter()
+            .rfind(|record| record.leaf() == leaf)
+            .cloned()
+        {
+            self.watched.push(Unconfirmed(
+                Some(LateOutcome { flow, record }),
+                late.clone(),
+            ));
+        }
     }
 
     pub(super) const fn is_complete(&self) -> bool {
@@ -70,7 +90,7 @@ impl RecordBuffer {
             .last
             .as_ref()
             .is_none_or(|last| matches!(&*last.borrow(), Some(Ok(()))));
-        if !is_first {
+        if !is_first || !self.watched.is_empty() {
             return false;
         }
         match self
@@ -93,7 +113,7 @@ impl RecordBuffer {
         self.bytes = 0;
         let sink = self.sink.clone();
         let piece = std::mem::take(&mut self.gathered);
-        let before = self.last.take();
+        let (before, watched) = (self.last.take(), std::mem::take(&mut self.watched));
         let (done, last) = watch::channel(None);
         self.last = Some(last);
         tokio::spawn(async move {
@@ -101,6 +121,9 @@ impl RecordBuffer {
                 Ok(()) => sink.append_when_room(piece).await.map(|_| ()),
                 Err(error) => Err(error),
             };
+            if result.is_ok() {
+                watched.into_iter().for_each(Unconfirmed::confirm);
+            }
             done.send_replace(Some(result));
         });
     }

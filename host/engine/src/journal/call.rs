@@ -68,6 +68,8 @@ pub struct SharedState {
     pub leader: Option<Arc<dyn Leader>>,
     /// Present in every live attempt of a host.
     pub arbiter: Option<Arc<dyn Arbiter>>,
+    /// Present on a shared ledger.
+    pub late: Option<super::LateOutcomes>,
 }
 
 /// Identifies an attempt.

@@ -23,6 +23,7 @@ mod served;
 mod stop;
 mod stopwatch;
 mod tasks;
+mod unconfirmed;
 
 pub use body::unknown;
 pub use call::{
@@ -32,6 +33,7 @@ pub use call::{
 pub use memory::{MemoryChange, MemoryChanges, Merge};
 pub use observer::{CallObserver, ObservedCall};
 pub use stop::Stop;
+pub use unconfirmed::{LateOutcome, LateOutcomes};
 
 use crate::abort::AbortReason;
 use crate::content::event::UNFINISHED;
@@ -48,7 +50,7 @@ use manes_format::ids::{Digest, FlowId};
 use manes_format::record::{CallStatus, Envelope, Record, RecordKind};
 use manes_format::value::{FunctionType, Value};
 use manes_ledger::{BATCH_BYTES_MAX, LedgerError, RecordSink};
-use manes_policy::classifier::{Classification, Effect, REQUESTS};
+use manes_policy::classifier::{Classification, Effect, REQUESTS, TOOLS};
 use manes_policy::cursor::{Divergence, ReplayCursor, Strictness};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Decision;
@@ -690,7 +692,18 @@ impl Journal {
             more.into_iter().for_each(|record| live.pieces.push(record));
             true
         });
-        let (_, counted) = self.push(envelope, body, keep);
+        // An outcome with further records cannot arrive alone.
+        let late =
+            self.subject.shared.late.as_ref().filter(|_| {
+                has_returned && !has_more && intent.is_some() && may_be_late(&envelope)
+            });
+        let (leaf, counted) = self.push(envelope, body, keep);
+        if let Some(late) = late {
+            self.with(|mode| {
+                mode.live()
+                    .map(|live| live.pieces.watch(leaf, self.subject.flow, late))
+            });
+        }
         // The router has to learn about new tasks, and a leader about the end of a reservation.
         let ends_reservation = call.charge.is_some() && self.subject.budget_leader().is_some();
         if has_more || ends_reservation || (intent.is_some() && call.effect == Effect::Write) {
@@ -853,6 +866,19 @@ impl Journal {
             false => self.durable().await,
         }
     }
+}
+
+/// True for the records of a write whose whole result is one value from outside, which another host can take over.
+#[must_use]
+pub fn may_be_late(call: &Envelope) -> bool {
+    let interface = call
+        .function
+        .as_deref()
+        .and_then(|function| function.split(['@', '#']).next());
+    call.is_write()
+        && call.parent.is_none()
+        && call.component.is_none()
+        && matches!(interface, Some(TOOLS | REQUESTS))
 }
 
 /// True if the record of a call keeps this body. If a capability's call has a large body, the

@@ -43,6 +43,8 @@ pub struct HostProviders {
     pub secrets: SendableSecrets,
     /// Set in a host that runs a recorded turn again.
     pub past: Option<Arc<dyn Past>>,
+    /// Set in a process that another host may replace as the leader.
+    pub late: Option<crate::journal::LateOutcomes>,
 }
 
 impl HostProviders {

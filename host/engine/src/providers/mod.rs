@@ -36,6 +36,7 @@ use std::sync::Arc;
 pub fn host_providers(wasm: &WasmEngine) -> HostProviders {
     HostProviders {
         past: None,
+        late: None,
         base: Arc::new(BaseWorld::new(wasm)),
         wasi: Arc::new(WasiBridge::new(wasm)),
         requests: Arc::new(request::provider()),

@@ -100,6 +100,9 @@ impl PriorWrites {
 
     fn learn(&mut self, entry: &Entry, announced: &mut HashMap<Digest, Digest>) {
         self.is_retried |= entry.envelope.kind() == RecordKind::Retry;
+        if self.learn_late_outcome(entry, announced).is_some() {
+            return;
+        }
         if entry.envelope.kind() == RecordKind::Question {
             let question = QuestionBody::decode(&entry.envelope, entry.body.as_deref());
             self.questions.extend(question.map(|question| {
@@ -175,20 +178,7 @@ impl PriorWrites {
             return;
         };
         match entry.envelope.call_status() {
-            Some(CallStatus::Returned) => {
-                self.failed.remove(&key);
-                self.by_key.insert(
-                    key,
-                    PriorWrite::Returned {
-                        leaf,
-                        outcome: body.outcome,
-                        has_failed: false,
-                        may_have_written: body
-                            .notes
-                            .is_some_and(|notes| notes.get(MAY_HAVE_WRITTEN).is_some()),
-                    },
-                );
-            }
+            Some(CallStatus::Returned) => self.has_returned(key, leaf, body),
             // The call was refused before it was made.
             Some(CallStatus::Denied) => self.was_not_made(key),
             Some(CallStatus::Ended) if ending(entry).is_some_and(was_not_made) => {
@@ -198,6 +188,36 @@ impl PriorWrites {
             Some(CallStatus::Ended) if has_asked(entry) => self.was_not_made(key),
             Some(CallStatus::Ended | CallStatus::Reused | CallStatus::Unknown) | None => {}
         }
+    }
+
+    fn has_returned(&mut self, key: Digest, leaf: Digest, body: CallBody) {
+        self.failed.remove(&key);
+        let write = PriorWrite::Returned {
+            leaf,
+            outcome: body.outcome,
+            has_failed: false,
+            may_have_written: body
+                .notes
+                .is_some_and(|notes| notes.get(MAY_HAVE_WRITTEN).is_some()),
+        };
+        self.by_key.insert(key, write);
+    }
+
+    /// A retry or an answer can carry the outcome of a write whose attempt had already ended. `None` for all other records.
+    fn learn_late_outcome(
+        &mut self,
+        entry: &Entry,
+        announced: &HashMap<Digest, Digest>,
+    ) -> Option<()> {
+        let intent = match entry.envelope.kind() {
+            RecordKind::Retry => entry.envelope.earlier?,
+            RecordKind::Answer => entry.envelope.cause?,
+            _ => return None,
+        };
+        let key = *announced.get(&intent)?;
+        let body = CallBody::of(entry).filter(|body| body.outcome.is_some())?;
+        self.has_returned(key, entry.leaf, body);
+        Some(())
     }
 
     /// The call of the last intent was not made, so the state before it applies.

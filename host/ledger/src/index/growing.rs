@@ -62,7 +62,7 @@ fn is_letter(envelope: &Envelope) -> bool {
     match envelope.kind() {
         // An attempt that waits for people ends if its task is cancelled.
         RecordKind::End if envelope.status == Some(EndStatus::Cancelled.number()) => true,
-        RecordKind::End => state
+        RecordKind::End | RecordKind::Event => state
             .is_some_and(|state| state.waits_for_people() || state == ActivationState::DeadLetter),
         kind => matches!(
             kind,
@@ -131,7 +131,12 @@ impl GrowingIndex {
                 self.activations.push((id_prefix(&activation.0), index));
             }
             (RecordKind::End, Some(activation), _) => drop(running.remove(&activation)),
-            (RecordKind::Event, ..) if envelope.cause.is_none() => self.roots.push(index),
+            (RecordKind::Event, activation, _) if envelope.cause.is_none() => {
+                self.roots.push(index);
+                let letter = activation.filter(|_| is_letter(envelope));
+                self.activations
+                    .extend(letter.map(|id| (id_prefix(&id.0), index)));
+            }
             (RecordKind::Deployment, ..) => self.deployments.push(index),
             (RecordKind::Memory | RecordKind::User | RecordKind::Forget, ..) => {
                 self.memory.push(index)

@@ -1,6 +1,7 @@
 //! The rules at the other partitions, which record each change in their own ledgers.
 
-use super::{PRINCIPAL, Rules, Update, known_ledger, paused, recognise};
+use super::recall::SEEN;
+use super::{PRINCIPAL, Rules, Update, known_ledger, note, noted, paused, recognise};
 use crate::call::{api_error, parse};
 use crate::message::Message;
 use crate::peers::Peers;
@@ -94,8 +95,15 @@ impl Follower {
             number: self.peers.own.number,
             ledger: host.ledger().id(),
             tokens: own.summary.tokens.clone(),
+            seen: noted(host, SEEN)
+                .await?
+                .and_then(|seen| serde_json::from_str(&seen).ok()),
         };
-        let Update { summary, tokens } = self.peers.ask(0, &question, Duration::ZERO).await?;
+        let Update {
+            summary,
+            tokens,
+            seen,
+        } = self.peers.ask(0, &question, Duration::ZERO).await?;
         recognise(host, 0, summary.service.unwrap_or_default()).await?;
         self.service.send_replace(summary.service);
 
@@ -130,6 +138,10 @@ impl Follower {
             })?;
         }
         pause(host, &summary.paused).await?;
+        // Without a notice, a partition asks every second.
+        if let Some(seen) = seen.filter(|_| summary.notice() != own.summary.notice()) {
+            note(host, SEEN, serde_json::json!(seen).to_string()).await?;
+        }
         Ok(summary.notice())
     }
 }

@@ -2,12 +2,15 @@
 //!
 //! Partition 0 decides them (`source`), and keeps their digest in a notice on the server. It empties the notice before each change.
 //! So a partition whose own digest equals the notice has missed nothing, even if no host leads partition 0. Any other partition
-//! has to fetch the rules (`follower`), or it stops taking work.
+//! has to fetch the rules (`follower`), or it stops taking work. If partition 0 returns to an earlier state, it learns from the others first (`recall`).
 
 mod follower;
+mod recall;
 mod source;
 
 pub(crate) use follower::{Follower, try_project};
+pub use recall::Knowledge;
+pub(crate) use recall::Seen;
 pub(crate) use source::Source;
 
 use crate::call::api_error;
@@ -19,6 +22,7 @@ use manes_runtime::host::{Host, StoredToken, Token};
 use manes_runtime::versions::Version;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
+use std::fmt::Display;
 use std::sync::Arc;
 
 /// The principal of the records that follow another partition.
@@ -48,6 +52,8 @@ struct Rules {
 pub(crate) struct Update {
     summary: Summary,
     tokens: Vec<StoredToken>,
+    #[serde(default)]
+    seen: Option<Seen>,
 }
 
 const fn group(token: &Digest) -> usize {
@@ -100,21 +106,30 @@ async fn paused(host: &Host) -> Result<BTreeSet<String>, ApiError> {
 
 /// The ledger that this host has first met as that partition.
 async fn known_ledger(host: &Host, number: u32) -> Result<Option<LedgerId>, ApiError> {
+    Ok(noted(host, number)
+        .await?
+        .and_then(|value| value.parse().ok()))
+}
+
+/// The entry of the memory with this key below [`PARTITIONS`].
+async fn noted(host: &Host, key: impl Display) -> Result<Option<String>, ApiError> {
     let entries = host.memory().entries().await.map_err(api_error)?;
     let entry = entries
-        .get(&format!("{PARTITIONS}{number}"))
+        .get(&format!("{PARTITIONS}{key}"))
         .map_err(api_error)?;
-    Ok(entry.and_then(|entry| entry.value.parse().ok()))
+    Ok(entry.map(|entry| entry.value))
+}
+
+async fn note(host: &Host, key: impl Display, value: String) -> Result<(), ApiError> {
+    let written = host.write_memory(format!("{PARTITIONS}{key}"), Some(value), None, PRINCIPAL);
+    written.await.map_err(api_error)
 }
 
 /// Refuses a ledger that has taken the place of a lost one. Its users would have no history, and `once` would begin again.
 async fn recognise(host: &Host, number: u32, ledger: LedgerId) -> Result<(), ApiError> {
     let key = format!("{PARTITIONS}{number}");
     match known_ledger(host, number).await? {
-        None => host
-            .write_memory(key, Some(ledger.to_string()), None, PRINCIPAL)
-            .await
-            .map_err(api_error),
+        None => note(host, number, ledger.to_string()).await,
         Some(known) if known == ledger => Ok(()),
         Some(known) => Err(ApiError::new(
             ErrorCode::Refused,

@@ -1,6 +1,6 @@
 //! The rules at partition 0.
 
-use super::{Rules, Update, recognise};
+use super::{Knowledge, Rules, Seen, Update, note, noted, recognise};
 use crate::call::{api_error, unavailable, with_missing};
 use crate::message::Message;
 use crate::peers::Peers;
@@ -11,6 +11,7 @@ use manes_api::{ApiError, ErrorCode};
 use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
 use manes_format::ids::{Digest, FlowId, LedgerId};
 use manes_runtime::host::{Host, StoredToken};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, RwLock, watch};
@@ -18,6 +19,8 @@ use tokio::time::timeout;
 
 /// The time for which a change waits until the other partitions have recorded it.
 const FOLLOWING_MAX: Duration = Duration::from_secs(60);
+/// The time in which another partition has to block a token.
+const BLOCKING_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(crate) struct Source {
@@ -28,6 +31,8 @@ pub(crate) struct Source {
     changes: Mutex<usize>,
     /// Keeps a call that takes a value again behind the step that gives it back, even if nobody waits for that step any more.
     steps: RwLock<()>,
+    /// The partitions that may know more than this ledger. They get no answer until it has learnt from them.
+    pub(crate) unheard: watch::Sender<BTreeSet<u32>>,
 }
 
 impl Source {
@@ -37,7 +42,108 @@ impl Source {
             rules: watch::Sender::new(None),
             changes: Mutex::new(0),
             steps: RwLock::new(()),
+            unheard: watch::Sender::default(),
         }
+    }
+
+    /// Finds the partitions that may know more, because this ledger or its stream was restored.
+    pub(crate) async fn suspect(&self, host: &Host) -> Result<(), ApiError> {
+        let restored_at = host.restored_at().await.map_err(api_error)?;
+        // A stream that a copy has filled again has no notice.
+        let is_refilled = loop {
+            match self.peers.shared.notice().await {
+                Ok(notice) => break notice.is_none(),
+                Err(_) if host.has_failed() => break false,
+                Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
+            }
+        };
+        for number in 1..self.peers.own.count {
+            let heard = noted(host, format!("heard/{number}")).await?;
+            let heard = heard.and_then(|heard| serde_json::from_str::<Heard>(&heard).ok());
+            let is_known = noted(host, number).await?.is_some();
+            if heard.map_or(0, |(at, _)| at) < restored_at || (is_refilled && is_known) {
+                self.unheard.send_modify(|unheard| unheard.extend([number]));
+            }
+        }
+        Ok(())
+    }
+
+    /// Learns from the ledger of another partition.
+    pub(crate) async fn recall(
+        &self,
+        host: &Host,
+        number: u32,
+        known: &Knowledge,
+    ) -> Result<(), ApiError> {
+        let mut result = Ok(());
+        let work = async {
+            result = known.apply(host, number).await;
+            Response::default()
+        };
+        self.change_here(host, work).await?;
+        result?;
+        let heard: Heard = (host.restored_at().await.map_err(api_error)?, known.seen);
+        note(
+            host,
+            format!("heard/{number}"),
+            serde_json::json!(heard).to_string(),
+        )
+        .await?;
+        self.unheard
+            .send_modify(|unheard| unheard.retain(|other| *other != number));
+        Ok(())
+    }
+
+    /// Refuses a partition that has seen later rules, until this ledger has learnt them.
+    async fn check_heard(
+        &self,
+        host: &Host,
+        number: u32,
+        seen: Option<Seen>,
+    ) -> Result<(), ApiError> {
+        if seen
+            .map(|seen| seen.is_lost(host))
+            .transpose()
+            .map_err(api_error)?
+            == Some(true)
+        {
+            let heard = noted(host, format!("heard/{number}")).await?;
+            if heard.and_then(|heard| serde_json::from_str::<Heard>(&heard).ok()?.1) != seen {
+                self.unheard.send_modify(|unheard| unheard.extend([number]));
+            }
+        }
+        match self.unheard.borrow().contains(&number) {
+            true => Err(unavailable(format!(
+                "partition 0 was restored, and has not read the ledger of partition {number} yet"
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    /// Lets all running partitions refuse a token without writing anything. Returns those that have not confirmed it, or `None` if
+    /// no token has this name.
+    pub(crate) async fn block(
+        &self,
+        host: &Host,
+        name: &str,
+    ) -> Result<Option<Vec<u32>>, ApiError> {
+        if !host.block_token(name).await.map_err(api_error)? {
+            return Ok(None);
+        }
+        Ok(Some(
+            self.tell_all(&Message::Block(name.to_owned()), BLOCKING_MAX)
+                .await,
+        ))
+    }
+
+    /// Returns the other partitions that have not confirmed `message` in time.
+    async fn tell_all(&self, message: &Message, time: Duration) -> Vec<u32> {
+        let lags = async |number| {
+            let told = self.peers.ask(number, message, Duration::ZERO);
+            (timeout(time, told).await != Ok(Ok(()))).then_some(number)
+        };
+        let missing = join_all((1..self.peers.own.count).map(lags)).await;
+        missing.into_iter().flatten().collect()
     }
 
     async fn read(&self, host: &Host) {
@@ -77,6 +183,19 @@ impl Source {
         host: &Host,
         work: impl Future<Output = Response>,
     ) -> Result<Response, ApiError> {
+        let response = self.change_here(host, work).await?;
+        Ok(with_missing(
+            response,
+            &self.tell_all(&Message::CatchUp, FOLLOWING_MAX).await,
+        ))
+    }
+
+    /// Fails only before `work` has begun.
+    async fn change_here(
+        &self,
+        host: &Host,
+        work: impl Future<Output = Response>,
+    ) -> Result<Response, ApiError> {
         let mut changes = self.changes.lock().await;
         self.peers
             .shared
@@ -94,16 +213,7 @@ impl Source {
         drop(changes);
         // Until a later try succeeds, the other partitions ask this host.
         let _failed = self.announce(host).await;
-
-        let lags = async |number| {
-            let told = self.peers.ask(number, &Message::CatchUp, Duration::ZERO);
-            (timeout(FOLLOWING_MAX, told).await != Ok(Ok(()))).then_some(number)
-        };
-        let missing = join_all((1..self.peers.own.count).map(lags)).await;
-        Ok(with_missing(
-            response,
-            &Vec::from_iter(missing.into_iter().flatten()),
-        ))
+        Ok(response)
     }
 
     /// Refuses a project that a running partition cannot run. They all compile it meanwhile, and so change over together.
@@ -166,9 +276,11 @@ impl Source {
         number: u32,
         ledger: LedgerId,
         known: &[Digest],
+        seen: Option<Seen>,
     ) -> Result<Update, ApiError> {
         check_leads(host)?;
         recognise(host, number, ledger).await?;
+        self.check_heard(host, number, seen).await?;
         let rules = self.rules.borrow();
         let Rules { summary, tokens } = rules
             .as_ref()
@@ -178,6 +290,7 @@ impl Source {
             .filter(|(hash, _)| summary.differs(known, hash));
         Ok(Update {
             summary: summary.clone(),
+            seen: Seen::now(host),
             tokens: differing
                 .map(|(hash, token)| StoredToken {
                     hash: *hash,
@@ -187,6 +300,9 @@ impl Source {
         })
     }
 }
+
+/// The position of the last restore when this ledger has learnt from a partition, and what that partition had seen.
+type Heard = (u64, Option<Seen>);
 
 /// A leader that cannot write may already have a successor with newer rules.
 fn check_leads(host: &Host) -> Result<(), ApiError> {

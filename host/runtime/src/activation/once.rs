@@ -8,9 +8,12 @@ use manes_engine::recorded::bodies::MemoryBody;
 use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
 use manes_format::ids::{Digest, FlowId, hash};
 use manes_ledger::Entry;
-use manes_memory::{MemoryError, ONCE};
+use manes_memory::{MemoryError, ONCE, PARTITIONS};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// The keys below [`PARTITIONS`] at which a partition keeps the calls that another ledger has allowed, each with its flow.
+pub const WITNESSED: &str = "once/";
 
 /// The value of an entry.
 #[derive(Serialize, Deserialize)]
@@ -51,6 +54,41 @@ pub(crate) async fn take_step(
             written => return written.map_err(failed),
         }
     }
+}
+
+/// Records a step that another ledger has taken, so that it can learn it again after a restore. The caller must not give up this future.
+pub(crate) async fn witness(
+    context: HostContext,
+    flow: FlowId,
+    step: OnceStep,
+    claim: OnceClaim,
+) -> Result<(), OnceError> {
+    let value = match step {
+        OnceStep::Check => return Ok(()),
+        OnceStep::Take => Some(serde_json::json!((flow, &claim)).to_string()),
+        OnceStep::GiveBack => None,
+    };
+    let change = MemoryChange {
+        value,
+        ..MemoryChange::default()
+    };
+    let changes = BTreeMap::from([(format!("{PARTITIONS}{WITNESSED}{}", claim.call), change)]);
+    let writer = MemoryWriter::of(&context);
+    writer
+        .write(changes, None, None, "host".to_owned())
+        .await
+        .map_err(failed)
+}
+
+/// The claim of a flow that has begun after the restore at this position. Its event may repeat a lost one, whose call had the same key.
+pub(crate) fn after_restore(mut claim: OnceClaim, restored_at: u64) -> OnceClaim {
+    if restored_at > 0 {
+        claim.call = Digest(hash(
+            "restored",
+            &[&claim.call.0, &restored_at.to_be_bytes()],
+        ));
+    }
+    claim
 }
 
 async fn changes(

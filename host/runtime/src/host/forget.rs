@@ -108,11 +108,8 @@ impl Host {
     /// Finishes the last erasure if it is unfinished, and returns the position of the record that says so.
     pub(super) async fn finish_forgetting(&self) -> Result<Option<u64>, HostError> {
         let ledger = self.ledger();
-        let last = ledger
-            .positions(&RecordQuery::Tagged(Tag::Forgetting))?
-            .pop();
-        match ledger.read_each(last.as_slice())?.pop() {
-            Some(last) if last.envelope.kind() == RecordKind::Forget => {
+        match query::unfinished_forgetting(ledger)? {
+            Some(last) => {
                 let user = last.envelope.user.unwrap_or_default();
                 let principal = last.envelope.principal.as_deref().unwrap_or_default();
                 blocking(self.erase_user(user, principal)).await?;
@@ -128,8 +125,22 @@ impl Host {
                         .first,
                 ))
             }
-            _ => Ok(None),
+            None => Ok(None),
         }
+    }
+
+    /// True while erased content may still be in the ledger or on its server.
+    #[must_use]
+    pub fn has_unfinished_erasure(&self) -> bool {
+        self.ledger().needs_scrub()
+            || matches!(query::unfinished_forgetting(self.ledger()), Ok(Some(_)))
+    }
+
+    /// Finishes all erasures that have begun.
+    pub(super) async fn finish_erasures(&self) -> Result<(), HostError> {
+        let _one = self.forgetting.lock().await;
+        self.finish_forgetting().await?;
+        Ok(self.ledger().scrub().await?)
     }
 
     async fn erase_user(&self, user: UserId, principal: &str) -> Result<(), HostError> {

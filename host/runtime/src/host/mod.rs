@@ -16,6 +16,8 @@ pub mod fork_plan;
 mod forks;
 mod idle_threads;
 pub mod inspect;
+mod kept;
+mod late_outcomes;
 mod leading;
 mod leaving;
 mod loading;

@@ -3,10 +3,10 @@
 
 use super::{Host, HostError, SubmissionReceipt};
 use crate::activation::forked::ForkRecords;
-use crate::activation::open_activations::ActivationPhase;
+use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::query::{self, DeadLetter};
 use crate::router::RouterCommand;
-use manes_format::ids::{ActivationId, FlowId};
+use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::record::{AnswerStatus, Envelope, Record, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::TOOLS;
@@ -91,6 +91,9 @@ impl Host {
         let DeadLetter { agent, flow, .. } = letter.ok_or_else(|| {
             not_dead("it is not a dead letter; `manes dead` lists the dead letters")
         })?;
+        if agent.is_empty() {
+            return Err(not_dead(super::kept::NO_EVENT));
+        }
         let name = agent.clone();
         self.ask(|reply| RouterCommand::MayRequeue {
             agent: name,
@@ -205,26 +208,37 @@ impl Host {
                 possible: "`repeat` and `give-up`, because `done` confirms only the call of a tool",
             });
         }
-        let envelope = Envelope {
-            cause: Some(about),
-            flow: Some(work.flow),
-            event: Some(work.event),
-            agent: Some(work.agent),
-            activation: Some(activation),
-            status: Some(status.number()),
-            ..self.command_envelope(RecordKind::Answer, principal)
-        };
+        let (key, flow) = (work.event, work.flow);
+        let envelope = self.answer_envelope(work, about, status, principal);
         let appended = self
             .context
             .ledger
             .append(vec![Record::new(envelope, None, true)])
             .await?;
         Ok(SubmissionReceipt {
-            key: work.event,
-            flow: work.flow,
+            key,
+            flow,
             index: appended.first,
             new: true,
         })
+    }
+
+    pub(super) fn answer_envelope(
+        &self,
+        work: OpenActivation,
+        about: Digest,
+        status: AnswerStatus,
+        principal: &str,
+    ) -> Envelope {
+        Envelope {
+            cause: Some(about),
+            flow: Some(work.flow),
+            event: Some(work.event),
+            agent: Some(work.agent),
+            activation: Some(work.id),
+            status: Some(status.number()),
+            ..self.command_envelope(RecordKind::Answer, principal)
+        }
     }
 
     pub(super) fn command_envelope(&self, kind: RecordKind, principal: &str) -> Envelope {

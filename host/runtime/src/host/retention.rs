@@ -1,9 +1,9 @@
-//! Erases old flows and idle threads while a host runs, as the manifest says, and finishes the erasures of earlier leaders.
+//! Erases old flows and idle threads while a host runs, as the manifest says, and finishes interrupted erasures.
 
 use crate::host::compaction::{Compaction, compact};
 use crate::host::{Host, HostError};
 use crate::manifest::Manifest;
-use manes_ledger::{Ledger, remove_unnamed_blobs};
+use manes_ledger::{Ledger, RecordQuery, Tag, remove_unnamed_blobs};
 use manes_memory::{Memory, MemoryError};
 use manes_system::System;
 use std::path::{Path, PathBuf};
@@ -19,6 +19,8 @@ const COMPACTIONS: u32 = 10;
 const INTERVAL_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// Longest time until the first compaction, and the time until a failed one is repeated.
 const SOON: Duration = Duration::from_secs(60);
+/// The time without progress after which an erasure counts as interrupted.
+const STANDSTILL: Duration = Duration::from_secs(5);
 /// Time between two looks at the manifest, which `manes apply` may change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -65,17 +67,41 @@ impl Retained {
 /// Runs until it is dropped. `folder` is the folder of the ledger.
 pub async fn run(host: Arc<Host>, folder: PathBuf) {
     let erasing = async {
-        let mut pause = SOON;
-        while !succeeds(&host, async |host| Ok(host.ledger().scrub().await?)).await {
-            back_off(&mut pause).await;
-        }
+        finish_erasures(&host).await;
         let turn = Mutex::new(());
         tokio::join!(
+            finish_interrupted(&host),
             repeat(Retained::Flows, &host, &folder, &turn),
             repeat(Retained::Threads, &host, &folder, &turn)
         );
     };
     tokio::join!(warn_of_surprises(&host), erasing);
+}
+
+async fn finish_erasures(host: &Arc<Host>) {
+    let mut pause = STANDSTILL;
+    while !succeeds(host, async |host| host.finish_erasures().await).await {
+        back_off(&mut pause).await;
+    }
+}
+
+/// Finishes an erasure that has failed, or whose command has gone.
+async fn finish_interrupted(host: &Arc<Host>) {
+    let mut last = None;
+    loop {
+        sleep(STANDSTILL).await;
+        // Each step of a compaction adds a record, and only its last step cuts the log.
+        let erasures = || {
+            host.ledger()
+                .positions(&RecordQuery::Tagged(Tag::Erasures))
+                .map(|all| all.len())
+                .ok()
+        };
+        let now = host.has_unfinished_erasure().then(erasures);
+        if std::mem::replace(&mut last, now) == now && now.is_some() {
+            finish_erasures(host).await;
+        }
+    }
 }
 
 /// Says so whenever the manifest begins to have a `retain` that does not hold for threads.

@@ -1,12 +1,13 @@
 //! Continues a dead letter from its records, in its own flow.
 
+use super::kept::NO_EVENT;
 use super::{Host, HostError, SubmissionReceipt};
 use crate::activation::undoing;
 use crate::attempt_record::{AttemptRecord, records_of, writes_before_requeue};
 use crate::query;
 use crate::router::RouterCommand;
-use manes_format::ids::ActivationId;
-use manes_format::record::{Envelope, Record, RecordKind};
+use manes_format::ids::{ActivationId, Digest};
+use manes_format::record::{Envelope, Record, RecordKind, Salt};
 use manes_ledger::{Entry, RecordQuery, Tag};
 
 impl Host {
@@ -20,11 +21,25 @@ impl Host {
         activation: ActivationId,
         principal: &str,
     ) -> Result<SubmissionReceipt, HostError> {
+        self.retry_with(activation, principal, None).await
+    }
+
+    /// Like [`Host::retry`]. `late` is the intent of a write, with the body of its outcome.
+    pub(super) async fn retry_with(
+        &self,
+        activation: ActivationId,
+        principal: &str,
+        late: Option<(Digest, Option<(Salt, Vec<u8>)>)>,
+    ) -> Result<SubmissionReceipt, HostError> {
+        let (earlier, body) = late.unzip();
         let _one = self.decisions.lock().await;
         let ledger = &self.context.ledger;
         let refused = |why| HostError::NotRetried { activation, why };
         let letter =
             query::dead_letter(ledger, activation)?.ok_or(HostError::NoLetter { activation })?;
+        if letter.agent.is_empty() {
+            return Err(refused(NO_EVENT));
+        }
         let (agent, flow) = (letter.agent.clone(), letter.flow);
         self.ask(|reply| RouterCommand::MayRequeue { agent, flow, reply })
             .await?
@@ -72,10 +87,11 @@ impl Host {
             activation: Some(activation),
             attempt: start.attempt,
             generation: start.generation,
+            earlier,
             ..self.command_envelope(RecordKind::Retry, principal)
         };
         let appended = ledger
-            .append(vec![Record::new(envelope, None, true)])
+            .append(vec![Record::new(envelope, body.flatten(), true)])
             .await?;
         Ok(SubmissionReceipt {
             key: start.event.unwrap_or_default(),

@@ -251,9 +251,7 @@ impl Host {
         match host.deploy_all().await {
             Ok(()) => {
                 if let Err(error) = host.finish_forgetting().await {
-                    tracing::error!(
-                        "a user is only partly erased: {error}; `manes forget` tries again"
-                    );
+                    tracing::error!("a user is only partly erased: {error}; the host tries again");
                 }
                 Ok(host)
             }
@@ -386,6 +384,18 @@ impl Host {
                 if super::submissions::is_recorded(&self.context, &submission).await? => {}
             checked => checked?,
         }
+        self.record_submission(submission, known, restored, placed)
+            .await
+    }
+
+    /// The same without any check of the event.
+    pub(super) async fn record_submission(
+        &self,
+        submission: Submission,
+        known: Option<UserId>,
+        restored: BTreeMap<String, MemoryChange>,
+        placed: Option<oneshot::Sender<u64>>,
+    ) -> Result<SubmissionReceipt, HostError> {
         let arrival = self.arrivals.clone().read_owned().await;
         if let Some(user) = known {
             self.check_user(user).await?;

@@ -2,6 +2,7 @@
 
 use super::{Host, HostError, Submission};
 use crate::activation::once;
+use crate::router::RouterCommand;
 use crate::service::Service;
 use manes_engine::content::event::USER;
 use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
@@ -18,6 +19,14 @@ impl Host {
     #[must_use]
     pub fn obstacle(&self) -> Option<String> {
         self.context.service.get()?.obstacle()
+    }
+
+    /// The position of the last record that says that the ledger comes from a backup, or 0.
+    ///
+    /// # Errors
+    /// The host has stopped.
+    pub async fn restored_at(&self) -> Result<u64, HostError> {
+        self.ask(RouterCommand::RestoredAt).await
     }
 
     pub(super) fn check_service(&self, submission: &Submission) -> Result<(), HostError> {

@@ -139,10 +139,18 @@ pub(super) async fn is_recorded(
     context: &HostContext,
     submission: &Submission,
 ) -> Result<bool, HostError> {
+    Ok(position(context, submission).await?.is_some())
+}
+
+/// The position of the event with the key of this submission, if the ledger has one.
+pub(super) async fn position(
+    context: &HostContext,
+    submission: &Submission,
+) -> Result<Option<u64>, HostError> {
     let mut user = None;
     if let Some(name) = submission.content.extensions.get(USER) {
         let Some(known) = context.memory.entries().await?.user(name)? else {
-            return Ok(false);
+            return Ok(None);
         };
         user = Some(known.id());
     }
@@ -152,7 +160,7 @@ pub(super) async fn is_recorded(
         user,
         &submission.id,
     );
-    Ok(find(&*context.ledger, key)?.is_some())
+    Ok(find(&*context.ledger, key)?)
 }
 
 async fn resolve_duplicate(

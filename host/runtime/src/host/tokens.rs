@@ -251,15 +251,26 @@ impl Host {
     /// # Errors
     /// No token has this name.
     pub async fn revoke_token(&self, name: &str, principal: &str) -> Result<(), HostError> {
+        // The token ends first, in case the disk is full, or an earlier change waits for space.
+        self.block_token(name).await?;
         let _one = self.tokens.changing.lock().await;
         let table = self.token_table().await?;
         let token = named(table, name).ok_or_else(|| HostError::NoToken(name.to_owned()))?;
-        // The token ends first, in case the disk is full.
-        token.is_revoked.send_replace(true);
         self.write_memory(key(&token.view), None, None, principal)
             .await?;
         remove(table, |token| token.name == name);
         Ok(())
+    }
+
+    /// Refuses a token and ends its open requests, without a record. That lasts until this host stops.
+    ///
+    /// # Errors
+    /// The memory cannot be read.
+    pub async fn block_token(&self, name: &str) -> Result<bool, HostError> {
+        let token = named(self.token_table().await?, name);
+        Ok(token
+            .map(|token| token.is_revoked.send_replace(true))
+            .is_some())
     }
 
     /// Ends the tokens of a single user after `forget` has removed their entries.

@@ -4,7 +4,7 @@ use super::questions;
 use super::view::beginning;
 use crate::attempt_record::{records_of, writes_before_requeue};
 use manes_api::{DeadLetter, WriteView};
-use manes_engine::content::event::Event;
+use manes_engine::content::event::{Event, REASON};
 use manes_engine::recorded::bodies::EndBody;
 use manes_engine::recorded::writes;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
@@ -80,6 +80,18 @@ fn letters(
         open.into_values()
             .filter(|letter| letter.state.waits_for_people() == are_waiting),
     )
+}
+
+/// The number of dead letters.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn dead_count(records: &impl Records) -> Result<usize, LedgerError> {
+    let open = open_letters(records, &records.positions(&RecordQuery::DeadLetters)?)?;
+    Ok(open
+        .values()
+        .filter(|letter| !letter.state.waits_for_people())
+        .count())
 }
 
 /// Lists flows that have dead letters or that wait for an answer.
@@ -169,6 +181,7 @@ fn details(
         records.each_at(&[open.index], |entry| {
             let details = match entry.envelope.kind() {
                 RecordKind::Question => questions::letter(&entry),
+                RecordKind::Event => kept(&entry),
                 _ => letter(&entry),
             };
             letters.insert(entry.index, (entry.envelope.event, details));
@@ -253,6 +266,24 @@ fn with_topics(
         }
     };
     Ok(letters.into_values().map(named).collect())
+}
+
+/// The letter of a message that could not become an event for agents.
+fn kept(record: &Record) -> DeadLetter {
+    let event = record
+        .body
+        .as_deref()
+        .and_then(|body| Event::from_record(&record.envelope, body));
+    let reason = event.and_then(|mut event| event.content.extensions.remove(REASON));
+    DeadLetter {
+        agent: String::new(),
+        status: EndStatus::Rejected.name().to_owned(),
+        message: reason.unwrap_or_default(),
+        ..letter(&Record {
+            body: None,
+            ..record.clone()
+        })
+    }
 }
 
 fn letter(end: &Record) -> DeadLetter {

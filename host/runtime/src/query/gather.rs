@@ -88,7 +88,9 @@ pub fn ids_with(records: &impl Records, prefix: &str) -> Result<Vec<NamedId>, Le
             (RecordKind::Event, Some(flow), _) if flow.to_string().starts_with(&prefix) => {
                 push(&mut found, NamedId::Flow(flow))
             }
-            (RecordKind::Start, _, Some(id)) if id.to_string().starts_with(&prefix) => {
+            (RecordKind::Start | RecordKind::Event, _, Some(id))
+                if id.to_string().starts_with(&prefix) =>
+            {
                 push(&mut found, NamedId::Activation(id))
             }
             _ => {}

@@ -5,6 +5,7 @@ mod arguments;
 mod conversation;
 mod dead_letters;
 mod end;
+mod erasures;
 mod gather;
 mod open_work;
 mod progress;
@@ -22,9 +23,10 @@ mod waits;
 pub use agents::{deployed, deployed_with, deployments};
 pub use conversation::conversation;
 pub use dead_letters::{
-    dead, dead_letter, dead_letters_of, flows_with_letters, waiting_for_answer,
+    dead, dead_count, dead_letter, dead_letters_of, flows_with_letters, waiting_for_answer,
 };
 pub use end::end;
+pub use erasures::unfinished_forgetting;
 pub use gather::{
     FlowRecord, NamedId, gather, gather_activation, gather_around, gather_from,
     gather_without_bodies, ids_with, resolve,

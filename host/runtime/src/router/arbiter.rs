@@ -14,6 +14,8 @@ pub(super) struct HostArbiter {
     pub(super) context: HostContext,
     pub(super) deployment: Arc<Deployment>,
     pub(super) flow: FlowId,
+    /// The position of the last restore before the flow began, or 0.
+    pub(super) restored_at: u64,
 }
 
 impl Arbiter for HostArbiter {
@@ -26,17 +28,24 @@ impl Arbiter for HostArbiter {
     }
 
     fn once(&self, step: OnceStep, claim: OnceClaim) -> BoxFuture<'_, Result<(), OnceError>> {
-        let service = self.context.service.get();
-        if let Some(elsewhere) = service.and_then(|service| service.once(self.flow, step, &claim)) {
-            return elsewhere;
-        }
+        let (context, flow, restored_at) = (self.context.clone(), self.flow, self.restored_at);
         // A cancellation must not separate the record from its effect.
-        let stepping = tokio::spawn(once::take_step(
-            self.context.clone(),
-            self.flow,
-            step,
-            claim,
-        ));
-        Box::pin(async { stepping.await.map_err(once::failed)? })
+        match context
+            .service
+            .get()
+            .filter(|service| !service.decides_once())
+            .cloned()
+        {
+            None => {
+                let stepping = tokio::spawn(once::take_step(context, flow, step, claim));
+                Box::pin(async { stepping.await.map_err(once::failed)? })
+            }
+            Some(service) => Box::pin(async move {
+                let claim = once::after_restore(claim, restored_at);
+                service.once(flow, step, &claim).await?;
+                let noting = tokio::spawn(once::witness(context, flow, step, claim));
+                noting.await.map_err(once::failed)?
+            }),
+        }
     }
 }

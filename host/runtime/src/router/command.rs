@@ -10,6 +10,7 @@ use manes_api::AgentView;
 use manes_engine::deploy::Deployment;
 use manes_engine::shared::spending::SharedSpending;
 use manes_format::ids::{ActivationId, Digest, FlowId};
+use manes_format::record::Record;
 use manes_ledger::LedgerError;
 use manes_policy::topic::{Pattern, Topic};
 use std::collections::BTreeSet;
@@ -26,6 +27,15 @@ pub enum RouterCommand {
     Prepare(Arc<Deployment>),
     /// Gives new attempts only to workers. Drops the sender when this host has none of its own, or no workers.
     HandOver(oneshot::Sender<()>),
+    /// Lets the attempts that the last leader has left wait for the outcomes of their writes. It must precede `Begin`.
+    AwaitOutcomes,
+    /// The position of the last record of a restore, or 0.
+    RestoredAt(oneshot::Sender<u64>),
+    /// Records such an outcome. The reply is false if no attempt waits for it.
+    TakeOutcome {
+        record: Record,
+        reply: oneshot::Sender<bool>,
+    },
     /// Sets the topics whose events are results.
     Results(Vec<Pattern>),
     /// Answers when the flow has no open work, but not before the entry at `after` was routed. The

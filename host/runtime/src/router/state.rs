@@ -13,6 +13,7 @@ use super::routes::Routes;
 use crate::activation::open_activations::{
     ActivationPhase, OpenActivation, OpenActivations, QueuedEvent,
 };
+use manes_engine::content::event::KEPT;
 use manes_engine::deploy::{DeploymentBody, REMOVED, WAITING};
 use manes_engine::shared::flow_events::FlowEvents;
 use manes_engine::shared::spending::SharedSpending;
@@ -78,6 +79,7 @@ pub const NO_SUBSCRIBER: &str = "no agent subscribes to it";
 /// Why no agent handles an event.
 pub(crate) fn no_subscriber(event: &Envelope) -> String {
     match &event.agent {
+        Some(agent) if agent == KEPT => "it is kept as a dead letter".to_owned(),
         Some(agent) => format!("the agent {agent} does not subscribe to it"),
         None => NO_SUBSCRIBER.to_owned(),
     }
@@ -115,7 +117,7 @@ pub struct RouterState {
     /// Position of the next entry.
     pub next: u64,
     /// The position of the last record that says that the ledger comes from a backup, or 0.
-    restored_at: u64,
+    pub(super) restored_at: u64,
     /// Events without subscribers whose unrouted record has not been read from the ledger yet.
     unrouted: HashSet<EventKey>,
     /// Agents that may have an attempt to start. An agent that cannot start one for its own

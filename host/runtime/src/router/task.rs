@@ -3,6 +3,7 @@
 
 mod backlog;
 mod dispatch;
+mod held;
 mod records;
 mod report;
 mod workers;
@@ -55,6 +56,8 @@ struct Router {
     open: Vec<ActivationId>,
     /// Attempts of other hosts that this host has to continue. Their agents count them as running.
     left_open: VecDeque<(AttemptId, String)>,
+    /// Those of them that wait for the outcomes of their writes.
+    held: held::HeldAttempts,
     /// The running attempts of this host. An attempt is cancelled when its sender is used or dropped.
     attempts: HashMap<ActivationId, (u64, oneshot::Sender<()>)>,
     /// The agents for whose queue a task is reading the ledger.
@@ -195,6 +198,7 @@ pub fn start(context: HostContext, results: Vec<Pattern>) -> Result<RouterHandle
         ends: ActivationEnds::default(),
         open,
         left_open: VecDeque::new(),
+        held: held::HeldAttempts::default(),
         attempts: HashMap::new(),
         refilling: HashSet::new(),
         pieces,
@@ -399,7 +403,7 @@ impl Router {
     }
 
     fn until_next(&self) -> Duration {
-        if self.is_full || self.lacks_memory || self.stopping.is_some() {
+        if self.is_full || self.lacks_memory || self.stopping.is_some() || !self.held.is_empty() {
             return CHECK_INTERVAL;
         }
         let now = self.context.system.clock.now_ns();
@@ -474,6 +478,14 @@ impl Router {
                     let attempt = AttemptId { activation, number };
                     self.left_open.push_back((attempt, name));
                 }
+                self.hold_open_writes()?;
+            }
+            RouterCommand::RestoredAt(reply) => {
+                let _is_received = reply.send(self.state.restored_at);
+            }
+            RouterCommand::AwaitOutcomes => self.held.is_wanted = true,
+            RouterCommand::TakeOutcome { record, reply } => {
+                let _is_received = reply.send(self.take_outcome(record));
             }
             RouterCommand::HandOver(waiting) => {
                 (self.hands_over, self.handed_over) = (true, Some(waiting));

@@ -9,6 +9,7 @@
 //! | `wire`, `message`, `task` | the messages of a connection |
 //! | `leader` | the leader's end: a session for each worker, and in it a counterpart for each attempt |
 //! | `worker` | the worker's end: its deployments, its attempts, and their link to the leader |
+//! | `outcomes` | the outcomes of writes that a host could not record |
 //!
 //! Invariants:
 //! - At most one host can add records to an attempt. Before another host gets the attempt, the leader completes the appends that
@@ -20,11 +21,13 @@
 
 mod leader;
 mod message;
+mod outcomes;
 mod task;
 mod wire;
 mod worker;
 
 pub use leader::{LeaderError, WorkerEvent, WorkerHandle, WorkerOrder, WorkerSessions};
 pub use message::{AttemptId, Ticket};
+pub use outcomes::{offer_outcomes, receive_outcomes};
 pub(crate) use worker::cores;
 pub use worker::{Worker, WorkerEnd};

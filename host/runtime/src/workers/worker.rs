@@ -75,7 +75,7 @@ struct WorkerState {
     patience: Option<AbortHandle>,
 }
 
-/// It is stopped when this is dropped.
+/// It is stopped when this is dropped, but may finish an open write first.
 #[derive(Debug)]
 struct RunningAttempt {
     link: AttemptLink,
@@ -85,8 +85,7 @@ struct RunningAttempt {
 
 impl Drop for RunningAttempt {
     fn drop(&mut self) {
-        self.task.abort();
-        self.link.close();
+        self.link.close(self.task.clone());
     }
 }
 

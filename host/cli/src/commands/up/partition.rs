@@ -68,7 +68,7 @@ pub(super) async fn join(
             "all partitions run these files as version {version}; changes take effect with `manes deploy`"
         );
     }
-    let member = Member::join(host.clone(), routes.clone(), own, shared.clone()).await;
+    let member = Member::join(host.clone(), routes.clone(), own, shared.clone()).await?;
     let listener = shared.listen_to_partitions().await?;
     let server = ClientServer::spawn(|stop| member.clone().serve(listener, stop));
     Ok(Some((member, server)))

@@ -220,8 +220,12 @@ impl Router {
     /// Continues the attempts of other hosts, as far as there is room. All of their records have been
     /// read. When the router is stopping, it leaves them to the next host.
     pub(super) fn continue_left_open(&mut self) -> Result<(), RouterError> {
+        self.release_held();
         while self.begun && self.stopping.is_none() && self.slots.has_free() {
-            let Some((AttemptId { activation, number }, agent)) = self.left_open.pop_front() else {
+            let next = self.left_open.iter().position(|(id, _)| !self.is_held(id));
+            let Some((AttemptId { activation, number }, agent)) =
+                next.and_then(|next| self.left_open.remove(next))
+            else {
                 break;
             };
             self.attempt_ended(&activation, number, &agent, Ok(()))?;
@@ -325,10 +329,16 @@ impl Router {
             ends: self.ends.clone(),
             slot: AttemptSlot::default(),
             leader: None,
+            late: self.context.providers.late.clone(),
             arbiter: Some(Arc::new(HostArbiter {
                 context: self.context.clone(),
                 deployment: deployment.clone(),
                 flow: work.flow,
+                restored_at: if self.state.is_restored(&work) {
+                    0
+                } else {
+                    self.state.restored_at
+                },
             })),
         };
         // An earlier host may have started this event without leaving a record, and may have

@@ -206,6 +206,9 @@ impl Connection {
         );
         let slot = self.worker.slots.begin(&deployment.name, slots);
         task.shared.slot = slot.clone();
+        task.shared
+            .late
+            .clone_from(&self.worker.deployments.providers.late);
         task.shared.leader = Some(Arc::new(link.clone()));
         task.shared.arbiter = Some(Arc::new(link.clone()));
         let text = self

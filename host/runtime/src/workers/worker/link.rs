@@ -6,7 +6,7 @@ use crate::workers::message::{
 };
 use crate::workers::task::{RecordMessage, own_call};
 use crate::workers::wire::Outgoing;
-use manes_engine::journal::MemoryChanges;
+use manes_engine::journal::{MemoryChanges, may_be_late};
 use manes_engine::scheduling::lease::Lease;
 use manes_engine::shared::arbiter::{Arbiter, OnceClaim, OnceError, OnceStep};
 use manes_engine::shared::leader::{BudgetChoice, BudgetRequest, Leader};
@@ -18,11 +18,12 @@ use manes_ledger::{Appended, BoxFuture, LedgerError, RecordSink};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Grants;
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio::task::AbortHandle;
 
 /// The least time between two messages with the text of models.
 const TEXT_PAUSE: Duration = Duration::from_millis(40);
@@ -52,6 +53,10 @@ struct LinkState {
     /// True if the leader has state for the attempt that no other leader could rebuild.
     is_bound: bool,
     is_closed: bool,
+    /// The intents of the writes that are under way, if their outcomes could still reach a leader.
+    open_writes: BTreeSet<Digest>,
+    /// The task of an attempt that was given up during such a write.
+    finishing: Option<AbortHandle>,
 }
 
 impl Progress {
@@ -109,7 +114,13 @@ impl LinkState {
             return;
         };
         match (&request, &reply) {
-            (Request::Append(records), Reply::Done) => self.progress.add(records),
+            (Request::Append(records), Reply::Done) => {
+                self.progress.add(records);
+                let heads = records.iter().filter_map(RecordMessage::head);
+                let begun = heads
+                    .filter(|(_, call)| call.kind() == RecordKind::Intent && may_be_late(call));
+                self.open_writes.extend(begun.map(|(leaf, _)| leaf));
+            }
             (_, Reply::Held(hold)) => drop(self.progress.holds.insert(number, hold.clone())),
             _ => {}
         }
@@ -151,6 +162,8 @@ impl AttemptLink {
             texts_sent: HashMap::new(),
             is_bound: false,
             is_closed: false,
+            open_writes: BTreeSet::new(),
+            finishing: None,
         })))
     }
 
@@ -212,10 +225,15 @@ impl AttemptLink {
         });
     }
 
-    /// Lets all appends fail, after the worker has given up the attempt.
-    pub(super) fn close(&self) {
+    /// Lets all appends fail after the worker has given up the attempt, and ends its `task`. During a write, that waits until the
+    /// attempt next needs a leader, so that the outcome becomes known.
+    pub(super) fn close(&self, task: AbortHandle) {
         let mut state = self.state();
         (state.leader, state.is_closed) = (None, true);
+        match state.open_writes.is_empty() || !state.open.is_empty() {
+            true => task.abort(),
+            false => state.finishing = Some(task),
+        }
         state.open.clear();
     }
 
@@ -225,6 +243,12 @@ impl AttemptLink {
         let mut state = self.state();
         state.last_request += 1;
         let (number, link) = (state.last_request, self.clone());
+        if let Request::Append(records) = &request {
+            for (_, record) in records.iter().filter_map(RecordMessage::head) {
+                state.open_writes.remove(&record.cause.unwrap_or_default());
+            }
+        }
+        state.finishing.take().inspect(AbortHandle::abort);
         if !state.is_closed {
             state.send_changes();
             state.send(AttemptMessage::Request(number, request.clone()));

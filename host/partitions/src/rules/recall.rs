@@ -1,0 +1,158 @@
+//! Gives partition 0 back what the others know, after it has returned to an earlier state.
+//!
+//! Only what restricts comes back: revocations, pauses and the used values of `once`. The other partitions need no leader for that,
+//! because it is read from their ledgers.
+
+use super::PRINCIPAL;
+use crate::call::api_error;
+use manes_api::ApiError;
+use manes_engine::recorded::bodies::MemoryBody;
+use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
+use manes_format::ids::{Digest, FlowId};
+use manes_format::record::RecordKind;
+use manes_ledger::records::Records;
+use manes_ledger::{LedgerError, RecordQuery};
+use manes_memory::{PARTITIONS, TOKENS};
+use manes_runtime::activation::once::WITNESSED;
+use manes_runtime::host::{Host, StoredToken};
+use manes_runtime::router::RouterSnapshot;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The key below [`PARTITIONS`] at which a partition keeps its [`Seen`].
+pub(super) const SEEN: &str = "seen";
+
+/// The last record of partition 0 at the time at which another partition has followed its rules.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Seen {
+    record: u64,
+    leaf: Digest,
+    time_ns: u64,
+}
+
+impl Seen {
+    pub(super) fn now(host: &Host) -> Option<Self> {
+        let record = host.ledger().durable().borrow().checked_sub(1)?;
+        let last = host.ledger().read(record, 1).ok()?.pop()?;
+        Some(Self {
+            record,
+            leaf: last.leaf,
+            time_ns: last.envelope.time_ns,
+        })
+    }
+
+    /// True if partition 0 no longer has this record.
+    pub(super) fn is_lost(&self, host: &Host) -> Result<bool, LedgerError> {
+        let own = host.ledger().read(self.record, 1)?.pop();
+        Ok(own.is_none_or(|own| own.leaf != self.leaf))
+    }
+}
+
+/// What the ledger of another partition says about the rules.
+#[derive(Debug, Default)]
+pub struct Knowledge {
+    pub(super) seen: Option<Seen>,
+    tokens: BTreeSet<Digest>,
+    /// Also the tokens that have ended, as far as their records are not erased.
+    all_tokens: BTreeSet<Digest>,
+    paused: Vec<String>,
+    taken: Vec<(FlowId, OnceClaim)>,
+}
+
+impl Knowledge {
+    /// # Errors
+    /// The ledger cannot be read.
+    pub fn read(ledger: &impl Records) -> Result<Self, LedgerError> {
+        let (mut known, mut entries) = (Self::default(), BTreeMap::new());
+        let hash_in = |value: &str| {
+            serde_json::from_str::<StoredToken>(value)
+                .ok()
+                .map(|token| token.hash)
+        };
+        ledger.each_at(&ledger.positions(&RecordQuery::Memory)?, |entry| {
+            if entry.envelope.kind() == RecordKind::Memory
+                && let Some(MemoryBody { key, value, .. }) =
+                    entry.body.as_deref().and_then(MemoryBody::decode)
+                && (key.starts_with(TOKENS) || key.starts_with(PARTITIONS))
+            {
+                known.all_tokens.extend(value.as_deref().and_then(hash_in));
+                entries.insert(key, value);
+            }
+        })?;
+        for (key, value) in entries
+            .iter()
+            .filter_map(|(key, value)| Some((key, value.as_deref()?)))
+        {
+            match key.strip_prefix(PARTITIONS) {
+                None => known.tokens.extend(hash_in(value)),
+                Some(SEEN) => known.seen = serde_json::from_str(value).ok(),
+                Some(rest) if rest.starts_with(WITNESSED) => {
+                    known.taken.extend(serde_json::from_str(value).ok())
+                }
+                Some(_) => {}
+            }
+        }
+        let agents = RouterSnapshot::read(ledger)?.into_state().agents;
+        known.paused.extend(
+            agents
+                .into_iter()
+                .filter(|(_, agent)| agent.paused)
+                .map(|(name, _)| name),
+        );
+        Ok(known)
+    }
+
+    /// Applies it to partition 0, and logs what that changes.
+    pub(super) async fn apply(&self, host: &Host, number: u32) -> Result<(), ApiError> {
+        let is_lost = self
+            .seen
+            .map(|seen| seen.is_lost(host))
+            .transpose()
+            .map_err(api_error)?;
+        // A partition that has seen nothing later lacks the tokens that were created since.
+        let newer = self.seen.filter(|_| is_lost == Some(true));
+        for (hash, token) in host.tokens().await.map_err(api_error)? {
+            let has_known = self.all_tokens.contains(&hash)
+                || newer.is_some_and(|seen| token.view.created_ns <= seen.time_ns);
+            if has_known && !self.tokens.contains(&hash) {
+                let name = &token.view.name;
+                host.revoke_token(name, PRINCIPAL)
+                    .await
+                    .map_err(api_error)?;
+                tracing::warn!(
+                    "the token {name} is revoked again, because partition {number} knows its revocation"
+                );
+            }
+        }
+        let paused = super::paused(host).await?;
+        for agent in self.paused.iter().filter(|_| is_lost != Some(false)) {
+            if !paused.contains(agent) && host.manifest().agent.contains_key(agent) {
+                host.pause(agent, true, PRINCIPAL)
+                    .await
+                    .map_err(api_error)?;
+                tracing::warn!(
+                    "the agent {agent} is paused again, because partition {number} knows it as paused"
+                );
+            }
+        }
+        for (flow, claim) in &self.taken {
+            // One value that is used already must not keep the others of its call from being taken.
+            for value in &claim.values {
+                let one = OnceClaim {
+                    call: claim.call,
+                    values: vec![value.clone()],
+                };
+                if let Err(OnceError::Failed(why)) = host.once(*flow, OnceStep::Take, one).await {
+                    return Err(crate::call::unavailable(why));
+                }
+            }
+        }
+        if newer.is_some() {
+            tracing::warn!(
+                "partition 0 is older than what partition {number} has seen. It has taken over that partition's revocations, pauses \
+                 and values of `once`, but later tokens and deployments are undone"
+            );
+        }
+        Ok(())
+    }
+}
