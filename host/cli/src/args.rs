@@ -60,6 +60,9 @@ pub(crate) struct Global {
     /// Log more to standard error: -v for info, -vv for debug
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub(crate) verbose: u8,
+    /// Lets a command read a copy of a shared ledger that is known to be incomplete.
+    #[arg(skip)]
+    pub(crate) accepts_loss: bool,
 }
 
 /// The commands.

@@ -5,9 +5,12 @@
 //! with the ledger.
 
 use crate::args::Global;
+use crate::cluster::shared;
 use crate::paths;
 use anyhow::Context as _;
+use manes_cluster::Loss;
 use manes_format::ids::LedgerId;
+use manes_ledger::LedgerReader;
 use manes_system::System;
 use rustix::process::{Pid, setpriority_process};
 use serde::{Deserialize, Serialize};
@@ -20,6 +23,8 @@ use tokio::process::Command;
 
 /// Time between two verifications.
 const EVERY: Duration = Duration::from_secs(24 * 60 * 60);
+/// The same after a failure.
+const AFTER_FAILURE: Duration = Duration::from_secs(60 * 60);
 /// The lowest priority of a process.
 const NICE: i32 = 19;
 
@@ -55,9 +60,16 @@ fn file(ledger: &LedgerId) -> anyhow::Result<PathBuf> {
 
 /// Verifies the ledger once a day, and never returns.
 pub(crate) async fn daily(global: &Global, ledger: LedgerId) -> Infallible {
+    let mut is_first = true;
     loop {
-        let age = LastAudit::last(&ledger).map_or(EVERY, |last| last.age());
-        tokio::time::sleep(EVERY.saturating_sub(age)).await;
+        let pause = match LastAudit::last(&ledger) {
+            Some(last) if last.good => EVERY.saturating_sub(last.age()),
+            // A repair needs a restart of the host.
+            Some(_) if !is_first => AFTER_FAILURE,
+            _ => Duration::ZERO,
+        };
+        is_first = false;
+        tokio::time::sleep(pause).await;
         match verify(global, &ledger).await {
             Ok(LastAudit { good: true, .. }) => {
                 tracing::info!("the daily verification of the ledger succeeded")
@@ -84,6 +96,31 @@ pub(crate) fn end_with_host() {
     });
 }
 
+/// A damaged message on the server would otherwise stay unnoticed until a host needs it.
+async fn loss_on_server(global: Global) -> anyhow::Result<Option<Loss>> {
+    if paths::shared_ledger(&global)?.is_none() {
+        return Ok(None);
+    }
+    let (sender, result) = tokio::sync::oneshot::channel();
+    // A host that stops does not wait for this thread.
+    std::thread::spawn(move || {
+        let audit = || match shared::connect(&global)? {
+            Some(shared) => anyhow::Ok(shared.audit(&LedgerReader::open_after(
+                &paths::ledger(&global),
+                &paths::home()?,
+            )?)?),
+            None => Ok(None),
+        };
+        drop(sender.send(audit()));
+    });
+    Ok(result.await?.unwrap_or_else(|error| {
+        tracing::warn!(
+            "the daily verification cannot compare the ledger with its server: {error:#}"
+        );
+        None
+    }))
+}
+
 async fn verify(global: &Global, ledger: &LedgerId) -> anyhow::Result<LastAudit> {
     let mut verify = Command::new(paths::own_executable()?);
     verify
@@ -104,10 +141,14 @@ async fn verify(global: &Global, ledger: &LedgerId) -> anyhow::Result<LastAudit>
     // Waiting would close the input.
     let _input = child.stdin.take();
     let output = child.wait_with_output().await?;
-    let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+    let mut said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+    let mut good = output.status.success();
+    if good && let Some(loss) = loss_on_server(global.clone()).await? {
+        (good, said) = (false, loss.to_string());
+    }
     let verified = LastAudit {
         time_ns: System::real().clock.now_ns(),
-        good: output.status.success(),
+        good,
         said,
     };
     let file = file(ledger)?;

@@ -1,5 +1,6 @@
 //! The address of a shared ledger, and the credentials for its server.
 
+use crate::sizes::LOG_BYTES_MIN;
 use std::fmt::{self, Display, Formatter};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -113,7 +114,7 @@ impl Display for SharedAddress {
     }
 }
 
-/// Credentials for a NATS server. The variables are those of the `nats` command.
+/// Credentials for a NATS server, and what else its account needs. Most variables are those of the `nats` command.
 #[derive(Clone, Default)]
 pub struct Credentials {
     /// `NATS_CREDS`: a credentials file.
@@ -126,9 +127,63 @@ pub struct Credentials {
     pub(crate) authority: Option<PathBuf>,
     /// `NATS_CERT` and `NATS_KEY`: the certificate of this client and its key.
     pub(crate) certificate: Option<(PathBuf, PathBuf)>,
+    /// `NATS_TLSFIRST`: the server begins with the handshake of TLS.
+    tls_first: Option<String>,
+    /// `NATS_JS_DOMAIN`: the JetStream domain of the streams.
+    pub(crate) domain: Option<String>,
+    /// `NATS_MAX_BYTES`: the size of a new log.
+    max_bytes: Option<String>,
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credentials").finish_non_exhaustive()
+    }
 }
 
 impl Credentials {
+    pub(crate) fn is_tls_first(&self) -> bool {
+        matches!(self.tls_first.as_deref(), Some("true" | "1"))
+    }
+
+    /// Understands the units of a server's configuration.
+    pub(crate) fn max_bytes(&self) -> Option<i64> {
+        let text = self.max_bytes.as_ref()?.to_ascii_uppercase();
+        let unit = text.trim_start_matches(|c: char| c.is_ascii_digit());
+        let shift = match unit.trim() {
+            "" => 0,
+            "MB" | "MIB" => 20,
+            "GB" | "GIB" => 30,
+            "TB" | "TIB" => 40,
+            _ => return None,
+        };
+        let number: i64 = text.strip_suffix(unit)?.parse().ok()?;
+        number
+            .checked_mul(1 << shift)
+            .filter(|bytes| *bytes >= LOG_BYTES_MIN)
+    }
+
+    /// The error names a variable with an invalid value.
+    pub(crate) fn check(&self) -> Result<(), &'static str> {
+        let is_token = |c: char| c.is_ascii_graphic() && !".*>".contains(c);
+        if !matches!(
+            self.tls_first.as_deref(),
+            None | Some("true" | "1" | "false" | "0")
+        ) {
+            Err("NATS_TLSFIRST must be `true` or `false`")
+        } else if self
+            .domain
+            .as_ref()
+            .is_some_and(|domain| !domain.chars().all(is_token))
+        {
+            Err("NATS_JS_DOMAIN must be one word, without `.`, `*` and `>`")
+        } else if self.max_bytes.is_some() && self.max_bytes().is_none() {
+            Err("NATS_MAX_BYTES must be a size of at least 64MB, such as 500MB or 10GB")
+        } else {
+            Ok(())
+        }
+    }
+
     /// True if a server that gets them learns something that another server would accept.
     #[must_use]
     pub const fn are_secret(&self) -> bool {
@@ -145,6 +200,9 @@ impl Credentials {
             user: variable("NATS_USER").map(|user| (user, variable("NATS_PASSWORD"))),
             authority: path("NATS_CA"),
             certificate: path("NATS_CERT").zip(path("NATS_KEY")),
+            tls_first: variable("NATS_TLSFIRST").map(|value| value.to_ascii_lowercase()),
+            domain: variable("NATS_JS_DOMAIN"),
+            max_bytes: variable("NATS_MAX_BYTES"),
         }
     }
 }

@@ -7,7 +7,7 @@
 
 use crate::message::{self, ANCHOR};
 use crate::piece::Piece;
-use crate::server::{LedgerServer, ServerError};
+use crate::server::{LedgerServer, LogMessage, ServerError};
 use bytes::Bytes;
 use manes_format::block::{Block, BlockHeader};
 use manes_format::ids::{Digest, LedgerId};
@@ -38,6 +38,24 @@ impl Anchor {
         Ok(server
             .next(0)?
             .and_then(|first| Some((first.sequence, Self::decode(&first.payload)?))))
+    }
+
+    /// The anchor in `message`, if the log of `ledger` begins with it.
+    pub(crate) fn valid_in(
+        server: &dyn LedgerServer,
+        message: &LogMessage,
+        ledger: LedgerId,
+    ) -> Result<Option<Self>, ServerError> {
+        if Self::decode(&message.payload).is_none() {
+            return Ok(None);
+        }
+        match Self::current(server)?.filter(|(_, anchor)| anchor.ledger == ledger) {
+            Some((sequence, _)) if sequence > message.sequence => {
+                Err(ServerError::new("the log was cut while this host read it"))
+            }
+            Some((sequence, anchor)) if sequence == message.sequence => Ok(Some(anchor)),
+            _ => Ok(None),
+        }
     }
 
     pub(crate) fn decode(message: &[u8]) -> Option<Self> {
@@ -132,6 +150,19 @@ impl<'a> ArchiveReader<'a> {
             sequence,
             index,
         }))
+    }
+
+    /// Reads all pieces. False if one is missing or changed, unless an erasure has replaced the archive meanwhile.
+    pub(crate) fn is_whole(server: &dyn LedgerServer) -> Result<bool, ServerError> {
+        let Some((sequence, anchor)) = Anchor::current(server)? else {
+            return Ok(true);
+        };
+        let index = anchor.read_index(server)?;
+        let mut is_whole = index.is_some();
+        for piece in index.iter().flat_map(ArchiveIndex::pieces) {
+            is_whole = is_whole && piece.get(server)?.is_some();
+        }
+        Ok(is_whole || Anchor::current(server)?.is_some_and(|(now, _)| now > sequence))
     }
 
     /// The next blocks from the record `first` on. `None` at the end of the archive.

@@ -1,17 +1,22 @@
 //! Connects to a NATS server, and opens the stream of a ledger.
 
 use crate::address::{Credentials, SharedAddress};
+use crate::login::Login;
 use crate::reply_subject::OWN_INBOXES;
 use crate::server::ServerError;
-use crate::settings::{self, REPLICAS, UnfitStream, stream_of};
-use async_nats::jetstream::context::{CreateStreamErrorKind, GetStreamErrorKind, PublishError};
+use crate::settings::{self, MESSAGE_BYTES_MIN, REPLICAS, UnfitStream, stream_of};
+use crate::sizes;
+use async_nats::jetstream::context::{
+    CreateStreamError, CreateStreamErrorKind, GetStreamErrorKind, PublishError,
+};
 use async_nats::jetstream::stream::{Config, Info, Stream};
 use async_nats::jetstream::{self, Context, ErrorCode};
-use async_nats::{Client, ConnectErrorKind, ConnectOptions, Event, ServerAddr};
+use async_nats::{AuthError, Client, ConnectErrorKind, ConnectOptions, Event, HeaderMap};
+use parking_lot::Mutex;
+use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use std::{fs, io};
 use thiserror::Error;
 use tokio::time::Instant;
 
@@ -28,8 +33,6 @@ const START_MAX: Duration = Duration::from_secs(10);
 const COMMAND_MAX: Duration = Duration::from_secs(2);
 /// Time between two of these requests.
 const STREAM_INTERVAL: Duration = Duration::from_millis(250);
-/// Smallest message size that the server must accept: a part and its subject.
-const MESSAGE_BYTES_MIN: usize = 600 << 10;
 /// The oldest supported version of the server.
 const VERSION_MIN: (u64, u64) = (2, 12);
 
@@ -57,12 +60,12 @@ pub enum ConnectError {
     Version { found: String },
     #[error(
         "the NATS server accepts messages of {found} bytes only; set max_payload to 1MB or more in its \
-         configuration"
+         configuration, and in the limits of the account and the user"
     )]
     MaxPayload { found: usize },
     #[error(
         "JetStream is not enabled for this user, or is just starting; add `jetstream: enabled` to the \
-         server's configuration and to the user's account"
+         server's configuration and to the user's account. Behind a leaf node, name the domain of the streams in NATS_JS_DOMAIN"
     )]
     NoJetStream,
     #[error(
@@ -76,6 +79,13 @@ pub enum ConnectError {
     Forbidden { reason: String },
     #[error("there is no ledger at {address}; `manes up` creates one. Or check the address")]
     Missing { address: String },
+    #[error(
+        "a ledger with the name of {address} exists in another JetStream domain, and shares its subjects with this server \
+         through a leaf node. To join it, name its domain in NATS_JS_DOMAIN. Otherwise choose another name"
+    )]
+    OtherDomain { address: String },
+    #[error("{0}")]
+    Variable(&'static str),
     #[error("cannot create the stream {stream}: {reason}")]
     Create { stream: String, reason: String },
     #[error(transparent)]
@@ -144,6 +154,13 @@ pub(crate) struct OpenedStream {
     pub(crate) stream: Stream<()>,
     /// Number of servers that have the stream.
     pub(crate) replicas: usize,
+    /// The size of the stream at the start. It is not positive without a limit.
+    pub(crate) max_bytes: i64,
+    /// The JetStream domain of the stream. It is empty if there is none, or if the server does not tell.
+    pub(crate) domain: String,
+    pub(crate) login: Login,
+    /// Why the server has refused the last try to connect again.
+    pub(crate) refusal: Arc<Mutex<Option<String>>>,
 }
 
 /// Connects to the server, and opens the stream of the ledger. With `creates`, creates the stream if it
@@ -153,24 +170,40 @@ pub(crate) async fn open(
     credentials: &Credentials,
     creates: bool,
 ) -> Result<OpenedStream, ConnectError> {
+    credentials.check().map_err(ConnectError::Variable)?;
+    let login = Login::new(address, credentials).map_err(|error| ConnectError::Unreachable {
+        address: address.to_string(),
+        reason: error.to_string(),
+    })?;
     // A forbidden request gets no answer, like one during an election. The server only reports it on the side.
-    let violation = Arc::new(OnceLock::new());
-    let reported = violation.clone();
-    let options = options(credentials)?.event_callback(move |event| {
-        if let Event::ServerError(async_nats::ServerError::Other(text)) = event
-            && text.to_lowercase().contains("permissions violation")
-        {
-            reported.get_or_init(|| text);
+    let (violation, refusal) = (
+        Arc::new(OnceLock::new()),
+        Arc::<Mutex<Option<String>>>::default(),
+    );
+    let (reported, refused) = (violation.clone(), refusal.clone());
+    let options = options(&login)?.event_callback(move |event| {
+        match event {
+            Event::ServerError(async_nats::ServerError::Other(text))
+                if text.to_lowercase().contains("permissions violation") =>
+            {
+                reported.get_or_init(|| text);
+            }
+            Event::ClientError(error) => *refused.lock() = refusal_in(&error.to_string()),
+            Event::Connected => *refused.lock() = None,
+            _ => {}
         }
         std::future::ready(())
     });
-    let client = connect(address, options).await?;
+    let client = connect(address, &login, options).await?;
     check_server(&client)?;
-    let mut context = jetstream::new(client.clone());
+    let mut context = match &credentials.domain {
+        Some(domain) => jetstream::with_domain(client.clone(), domain),
+        None => jetstream::new(client.clone()),
+    };
     context.set_timeout(ANSWER_MAX);
     let end = Instant::now() + if creates { START_MAX } else { COMMAND_MAX };
-    let (stream, replicas) = loop {
-        match open_stream(&context, address, creates).await {
+    let (stream, config) = loop {
+        match open_stream(&context, address, credentials, creates).await {
             Err(ConnectError::Unready { .. }) if let Some(reason) = violation.get().cloned() => {
                 return Err(ConnectError::Forbidden { reason });
             }
@@ -183,93 +216,95 @@ pub(crate) async fn open(
         }
     };
     Ok(OpenedStream {
+        domain: (credentials
+            .domain
+            .clone()
+            .or_else(|| client.server_info().domain))
+        .unwrap_or_default(),
         client,
         context,
         stream,
-        replicas,
+        replicas: config.num_replicas,
+        max_bytes: config.max_bytes,
+        login,
+        refusal,
     })
 }
 
-fn options(credentials: &Credentials) -> Result<ConnectOptions, ConnectError> {
-    let read = |path: &PathBuf| {
-        fs::read_to_string(path).map_err(|source| ConnectError::File {
-            path: path.clone(),
+/// The cause of a failed connection, if another try will not help.
+fn refusal_in(error: &str) -> Option<String> {
+    let lower = error.to_lowercase();
+    if lower.contains("authorization") || lower.contains("authentication") {
+        return Some("the NATS server refuses the credentials of this host; it reads their files again for each try".to_owned());
+    }
+    lower
+        .contains("tls")
+        .then(|| format!("cannot encrypt the connection to the NATS server: {error}"))
+}
+
+fn options(login: &Login) -> Result<ConnectOptions, ConnectError> {
+    login
+        .auth(b"")
+        .map_err(|(path, source)| ConnectError::File {
+            path: path.to_owned(),
             source,
-        })
+        })?;
+    let (own, credentials) = (login.clone(), &login.credentials);
+    let auth = move |nonce: Vec<u8>| {
+        std::future::ready(own.auth(&nonce).map_err(|(_, error)| AuthError::new(error)))
     };
-    let mut options = ConnectOptions::new()
+    let mut options = ConnectOptions::with_auth_callback(auth)
         .name("manes")
         .custom_inbox_prefix(OWN_INBOXES)
         .connection_timeout(CONNECT_MAX)
         .request_timeout(Some(ANSWER_MAX))
         .ping_interval(Duration::from_secs(2));
-    if let Some(path) = &credentials.file {
-        let text = read(path)?;
-        options = options
-            .credentials(&text)
-            .map_err(|source| ConnectError::File {
-                path: path.clone(),
-                source,
-            })?;
-    }
-    if let Some(path) = &credentials.nkey {
-        options = options.nkey(read(path)?.trim().to_owned());
-    }
-    match credentials.user.clone() {
-        Some((user, Some(password))) => options = options.user_and_password(user, password),
-        Some((token, None)) => options = options.token(token),
-        None => {}
-    }
     if let Some(path) = credentials.authority.clone() {
         options = options.add_root_certificates(path);
     }
     if let Some((certificate, key)) = credentials.certificate.clone() {
         options = options.add_client_certificate(certificate, key);
     }
+    if credentials.is_tls_first() {
+        options = options.tls_first();
+    }
     Ok(options)
 }
 
 async fn connect(
     address: &SharedAddress,
-    mut options: ConnectOptions,
+    login: &Login,
+    options: ConnectOptions,
 ) -> Result<Client, ConnectError> {
-    let unreachable = |reason: String| ConnectError::Unreachable {
-        address: address.to_string(),
-        reason,
-    };
-    let servers: Result<Vec<ServerAddr>, io::Error> = address
-        .servers
-        .iter()
-        .map(|server| server.parse())
-        .collect();
-    let servers = servers.map_err(|error| unreachable(error.to_string()))?;
-    let named = servers.iter().find_map(|server| {
-        let user = server.username().map(str::to_owned);
-        user.zip(server.password().map(str::to_owned))
-    });
-    if let Some((user, password)) = named {
-        options = options.user_and_password(user, password);
-    }
+    let address = address.to_string();
     options
-        .connect(servers)
+        .connect(login.servers.clone())
         .await
-        .map_err(|error| match error.kind() {
-            ConnectErrorKind::Authentication | ConnectErrorKind::AuthorizationViolation => {
-                ConnectError::Credentials {
-                    address: address.to_string(),
+        .map_err(|error| {
+            let mut reason = describe(&error);
+            let is_first = login.credentials.is_tls_first();
+            match error.kind() {
+                ConnectErrorKind::Authentication | ConnectErrorKind::AuthorizationViolation => {
+                    return ConnectError::Credentials { address };
                 }
-            }
-            _ => {
-                let reason = describe(&error);
                 // An alert of the server arrives after the handshake, as an error of the connection.
-                if error.kind() == ConnectErrorKind::Tls || reason.contains("ertificate") {
-                    return ConnectError::Certificate {
-                        address: address.to_string(),
-                        reason,
-                    };
+                kind if kind == ConnectErrorKind::Tls || reason.contains("ertificate") => {
+                    if is_first && !reason.contains("ertificate") {
+                        reason.push_str(". NATS_TLSFIRST needs a server with `handshake_first`");
+                    }
+                    return ConnectError::Certificate { address, reason };
                 }
-                unreachable(reason)
+                _ if !is_first
+                    && (reason.contains("expected INFO")
+                        || (reason == NO_ANSWER && login.requires_tls())) =>
+                {
+                    reason.push_str(
+                        ". If it begins with the handshake of TLS, set NATS_TLSFIRST=true",
+                    );
+                }
+                _ => {}
             }
+            ConnectError::Unreachable { address, reason }
         })
 }
 
@@ -293,11 +328,17 @@ fn check_server(client: &Client) -> Result<(), ConnectError> {
 async fn open_stream(
     context: &Context,
     address: &SharedAddress,
+    credentials: &Credentials,
     creates: bool,
-) -> Result<(Stream<()>, usize), ConnectError> {
+) -> Result<(Stream<()>, Config), ConnectError> {
     let name = address.name();
     let stream = stream_of(name);
-    let found = match context.get_stream(&stream).await {
+    let found = context.get_stream(&stream).await;
+    // The limit of the account follows the server's greeting, so it is known only after an answer.
+    if creates {
+        check_server(&context.client())?;
+    }
+    let found = match found {
         // This server is cut off from the others, or they are electing a leader.
         Ok(found) if is_without_leader(found.cached_info()) => {
             let reason = "it has no leader".to_owned();
@@ -308,11 +349,14 @@ async fn open_stream(
             GetStreamErrorKind::JetStream(error)
                 if error.error_code() == ErrorCode::STREAM_NOT_FOUND =>
             {
+                let address = address.to_string();
+                if is_stored_elsewhere(context, name).await {
+                    return Err(ConnectError::OtherDomain { address });
+                }
                 if !creates {
-                    let address = address.to_string();
                     return Err(ConnectError::Missing { address });
                 }
-                create_stream(context, name).await?
+                create_stream(context, name, credentials.max_bytes()).await?
             }
             GetStreamErrorKind::JetStream(error)
                 if error.error_code() == ErrorCode::JETSTREAM_NOT_ENABLED_FOR_ACCOUNT =>
@@ -338,7 +382,7 @@ async fn open_stream(
         stream,
         reason: describe(&error),
     });
-    Ok((opened?, found.num_replicas))
+    Ok((opened?, found))
 }
 
 pub(crate) fn is_without_leader(info: &Info) -> bool {
@@ -346,26 +390,55 @@ pub(crate) fn is_without_leader(info: &Info) -> bool {
     info.config.num_replicas > 1 && cluster.is_some_and(|cluster| cluster.leader.is_none())
 }
 
-async fn create_stream(context: &Context, name: &str) -> Result<Config, ConnectError> {
-    let mut last = None;
-    for replicas in [REPLICAS, 1] {
-        let config = settings::of_log(name, replicas);
-        match context.create_stream(config).await {
-            Ok(created) => return Ok(created.cached_info().config.clone()),
-            Err(error) => last = Some(error),
-        }
-        let is_single = matches!(
-            last.as_ref().map(|error| error.kind()),
-            Some(CreateStreamErrorKind::JetStream(error))
-                if error.error_code() == ErrorCode::STREAM_REPLICAS_NOT_SUPPORTED
-        );
-        if !is_single {
-            break;
-        }
-    }
+/// True if a stream that this JetStream does not know listens on the subject of the log.
+async fn is_stored_elsewhere(context: &Context, name: &str) -> bool {
+    // Each stream refuses a message that is meant for another one.
+    let headers = HeaderMap::from_iter([(async_nats::header::NATS_EXPECTED_STREAM, 0_u64.into())]);
+    let client = context.client();
+    let answer = client
+        .request_with_headers(format!("manes.{name}.log"), headers, "".into())
+        .await;
+    // Another host may have created the stream a moment ago.
+    answer.is_ok()
+        && matches!(context.get_stream(stream_of(name)).await.map_err(|error| error.kind()),
+            Err(GetStreamErrorKind::JetStream(error)) if error.error_code() == ErrorCode::STREAM_NOT_FOUND)
+}
+
+async fn create_stream(
+    context: &Context,
+    name: &str,
+    named: Option<i64>,
+) -> Result<Config, ConnectError> {
     let stream = stream_of(name);
-    let Some(error) = last else {
-        return Err(ConnectError::NoJetStream);
+    let (mut replicas, mut needs_size) = (REPLICAS, named.is_some());
+    let error = loop {
+        let mut config = settings::of_log(name, replicas);
+        if needs_size {
+            // A single server refuses the replicas below, so they must not count here.
+            let counted = context
+                .client()
+                .server_info()
+                .cluster
+                .map_or(1, |_| replicas);
+            let size = sizes::of_log(context, counted, named).await;
+            config.max_bytes = size.map_err(|reason| ConnectError::Create {
+                stream: stream.clone(),
+                reason,
+            })?;
+        }
+        let error: CreateStreamError = match context.create_stream(config).await {
+            Ok(created) => return Ok(created.cached_info().config.clone()),
+            Err(error) => error,
+        };
+        match sizes::code(&error) {
+            Some(ErrorCode::STREAM_REPLICAS_NOT_SUPPORTED) if replicas > 1 => replicas = 1,
+            Some(ErrorCode::STREAM_MAX_BYTES_REQUIRED) if !needs_size => needs_size = true,
+            _ if needs_size && sizes::is_too_large(&error) => {
+                let reason = format!("{error}; set NATS_MAX_BYTES to a size that fits");
+                return Err(ConnectError::Create { stream, reason });
+            }
+            _ => break error,
+        }
     };
     Err(match error.kind() {
         CreateStreamErrorKind::JetStreamUnavailable => ConnectError::NoJetStream,

@@ -6,20 +6,27 @@
 
 mod moving;
 mod outgoing;
+mod published;
+mod pull;
 
 pub use outgoing::OutgoingEvents;
+pub(crate) use published::{Published, PublishedEvent};
 
 use crate::connect::{describe, failed};
 use crate::nats::NatsServer;
+use crate::raw::RawMessage;
 use crate::server::ServerError;
-use crate::settings::stream_of;
+use crate::settings::{self, stream_of};
+use crate::sizes;
 use async_nats::HeaderMap;
-use async_nats::jetstream::consumer::{AckPolicy, Consumer, FromConsumer as _, pull};
-use async_nats::jetstream::stream::{Config, RetentionPolicy, Stream};
+use async_nats::jetstream::consumer::{
+    AckPolicy, Consumer, FromConsumer as _, pull::Config as PullConfig,
+};
+use async_nats::jetstream::stream::{Config, DiscardPolicy, RetentionPolicy, Stream};
 use async_nats::jetstream::{AckKind, Message};
 use bytes::Bytes;
-use futures_util::StreamExt as _;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Time after which the server delivers a message again that no host has confirmed.
@@ -32,9 +39,9 @@ pub(crate) const HEADERS_BYTES: usize = 1024;
 
 /// Messages of other programs that wait to become events. Each arrives for the first time after all earlier ones that
 /// are still unconfirmed.
-#[expect(missing_debug_implementations, reason = "the client's stream has none")]
+#[derive(Debug)]
 pub struct IncomingEvents {
-    messages: pull::Stream,
+    messages: pull::Deliveries,
     /// The number of the last delivery. The server also counts repeated ones.
     delivered: u64,
     /// The part of a subject before the topic.
@@ -48,6 +55,8 @@ pub struct IncomingEvent {
     pub topic: String,
     /// Identifies the message, also when it is delivered again.
     pub id: String,
+    /// True if the sender has chosen it.
+    pub has_own_id: bool,
     /// Its position in the stream.
     pub sequence: u64,
     /// The MIME type, if the message has one.
@@ -55,15 +64,17 @@ pub struct IncomingEvent {
     /// The headers, by their names in lower case.
     pub headers: BTreeMap<String, String>,
     pub data: Bytes,
+    /// Says which header is missing in `headers`, if it matters.
+    pub unreadable: Option<String>,
     message: Message,
 }
 
 impl IncomingEvents {
-    pub(crate) async fn open(server: &NatsServer) -> Result<Self, ServerError> {
+    pub(crate) async fn open(server: Arc<NatsServer>) -> Result<Self, ServerError> {
         let prefix = server.subject("in.");
-        let consumer = consumer_from_start(&open_queue(server, server.name()).await?).await?;
+        let consumer = consumer_from_start(&open_queue(&server, server.name()).await?).await?;
         Ok(Self {
-            messages: consumer.messages().await.map_err(failed)?,
+            messages: pull::Deliveries::open(server, consumer.cached_info()).await?,
             delivered: consumer.cached_info().delivered.consumer_sequence,
             prefix,
         })
@@ -74,10 +85,12 @@ impl IncomingEvents {
     /// # Errors
     /// The server did not answer, or a message was lost on its way. Open the messages again.
     pub async fn next(&mut self) -> Result<IncomingEvent, ServerError> {
-        let Some(message) = self.messages.next().await else {
-            return Err(ServerError::new("the server has closed the connection"));
-        };
-        let message = message.map_err(failed)?;
+        let RawMessage {
+            message,
+            unreadable,
+        } = self.messages.next().await?;
+        let context = self.messages.server.context().clone();
+        let message = Message { message, context };
         let header = |name: &str| {
             let headers = message.headers.as_ref()?;
             Some(headers.get(name)?.as_str().to_owned())
@@ -91,25 +104,35 @@ impl IncomingEvents {
         let time = info.published.unix_timestamp_nanos();
         let id = header("Nats-Msg-Id")
             .or_else(|| header(moving::ID_HEADER).filter(|_| self.prefix.contains('~')));
+        let has_own_id = id.is_some();
         let id = id.unwrap_or_else(|| format!("message-{}-{time}", info.stream_sequence));
         Ok(IncomingEvent {
+            // An operator may have given the stream further subjects.
             topic: message
                 .subject
                 .strip_prefix(&self.prefix)
                 .unwrap_or_default()
                 .to_owned(),
             id,
+            has_own_id,
             sequence: info.stream_sequence,
             content_type: header("Content-Type"),
             headers: headers_of(&message),
             data: message.payload.clone(),
+            unreadable,
             message,
         })
     }
 }
 
 impl IncomingEvent {
-    /// Confirms that the event is in the ledger, or that it can never become an event. If this fails,
+    /// The whole subject of the message.
+    #[must_use]
+    pub fn subject(&self) -> &str {
+        &self.message.subject
+    }
+
+    /// Confirms that the event or the message itself is in the ledger. If this fails,
     /// the message is delivered again, with the same id.
     pub async fn confirm(self) {
         self.answer(AckKind::Ack).await;
@@ -131,12 +154,12 @@ impl IncomingEvent {
 ///
 /// The server would repeat what an earlier leader has received only after [`CONFIRM_MAX`], behind newer messages. A work queue
 /// contains exactly the unconfirmed messages, so a new consumer gets them at once and in order.
-async fn consumer_from_start(stream: &Stream) -> Result<Consumer<pull::Config>, ServerError> {
-    let config = pull::Config {
+async fn consumer_from_start(stream: &Stream) -> Result<Consumer<PullConfig>, ServerError> {
+    let config = PullConfig {
         durable_name: Some(CONSUMER.to_owned()),
         ack_policy: AckPolicy::Explicit,
         ack_wait: CONFIRM_MAX,
-        ..pull::Config::default()
+        ..PullConfig::default()
     };
     let consumer = stream.get_or_create_consumer(CONSUMER, config).await;
     let consumer = consumer.map_err(failed)?;
@@ -146,7 +169,7 @@ async fn consumer_from_start(stream: &Stream) -> Result<Consumer<pull::Config>, 
     if info.num_ack_pending == 0 || !is_queue {
         return Ok(consumer);
     }
-    let config = pull::Config::try_from_consumer_config(info.config.clone());
+    let config = PullConfig::try_from_consumer_config(info.config.clone());
     let config = config.map_err(|error| failed(&*error))?;
     stream.delete_consumer(CONSUMER).await.map_err(|error| {
         ServerError::new(format!(
@@ -189,12 +212,25 @@ fn settings(server: &NatsServer, name: &str, direction: &str) -> Config {
 async fn open_queue(server: &NatsServer, name: &str) -> Result<Stream, ServerError> {
     let config = Config {
         retention: RetentionPolicy::WorkQueue,
+        discard: DiscardPolicy::New,
+        max_bytes: sizes::of_events(server.max_bytes()).unwrap_or_default(),
         ..settings(server, name, "in")
     };
-    open(server, config).await
-}
-
-async fn open(server: &NatsServer, config: Config) -> Result<Stream, ServerError> {
     let opened = server.context().get_or_create_stream(config).await;
     opened.map_err(failed)
+}
+
+impl NatsServer {
+    /// The number of messages that wait to become events, and what endangers them.
+    pub(crate) async fn backlog(&self) -> Result<(u64, Option<String>), ServerError> {
+        let stream = self
+            .context()
+            .get_stream(format!("{}_in", stream_of(self.name())))
+            .await;
+        let stream = stream.map_err(failed)?;
+        let info = stream.cached_info();
+        let danger = settings::leak(&info.config)
+            .or_else(|| settings::shortage(&info.config, info.state.bytes));
+        Ok((info.state.messages, danger))
+    }
 }

@@ -7,79 +7,29 @@
 //! records and bodies of the block. The signature covers only the header, so a stranger could combine it with
 //! other content.
 //!
+//! Any other message is skipped, but may be [evidence](crate::evidence) that the log has lost the next block.
+//!
 //! A copy is synced only before a checkpoint, because the log still has its blocks. After a power cut, the copy
 //! ends before its first damaged block, and the rest is read again.
 
 mod archived;
+mod doubt;
+mod repair;
 
 use crate::archive::{self, Anchor, ArchiveReader, damaged};
-use crate::message;
+use crate::error::ClusterError;
+use crate::evidence::Evidence;
+use crate::message::{self, MISSING_PART};
+use crate::place::CopyPlace;
 use crate::position::LogPosition;
-use crate::server::{LOST_BEGINNING, LedgerServer, LogMessage, ServerError, TRIES};
-use crate::settings::UnfitStream;
+use crate::server::{LedgerServer, LogMessage, ServerError, WINDOW};
 use bytes::Bytes;
+use manes_format::block::Block;
 use manes_format::ids::{Digest, LedgerId};
 use manes_format::verify::ChainVerifier;
 use manes_ledger::records::Records as _;
-use manes_ledger::{LedgerCopy, LedgerError, LedgerOptions, NextBlock, OpenError};
-use manes_system::System;
-use std::path::PathBuf;
+use manes_ledger::{LedgerCopy, NextBlock, OpenError};
 use std::sync::Arc;
-use thiserror::Error;
-
-/// Number of messages that are read at a time while the copy is far behind.
-const WINDOW: usize = 64;
-
-/// Why this host cannot follow a shared ledger.
-#[derive(Debug, Error)]
-pub enum ClusterError {
-    /// The server failed or did not answer.
-    #[error("the server of the shared ledger failed: {0}")]
-    Server(#[from] ServerError),
-    /// The copy cannot be opened.
-    #[error(transparent)]
-    Open(#[from] OpenError),
-    /// The copy cannot be written or read.
-    #[error(transparent)]
-    Ledger(#[from] LedgerError),
-    /// The copy and the log have different blocks at the same place.
-    #[error(
-        "the copy in {} does not belong to the ledger on the server: their blocks differ from record \
-         {record} on. If the server has the right ledger, move the folder away, and the host fetches \
-         a new copy",
-        folder.display()
-    )]
-    OtherHistory {
-        folder: PathBuf,
-        /// The first record that differs.
-        record: u64,
-    },
-    /// The settings of a stream delete records.
-    #[error(transparent)]
-    Settings(#[from] UnfitStream),
-    /// The server has deleted records, and this host needs them or cannot send them again.
-    #[error("{}", LOST_BEGINNING)]
-    LostBeginning,
-    /// The log is empty, but this host has a copy.
-    #[error(
-        "the server has no records of this ledger, but the copy in {} has {records}. Check the \
-         address. If the server has lost its data, restore them from this copy: `manes copy ADDRESS \
-         --ledger ADDRESS`. To create a new ledger on the server, move the folder away",
-        folder.display()
-    )]
-    EmptyLog { folder: PathBuf, records: u64 },
-}
-
-/// The place of this host's copy, and of its keys.
-#[derive(Debug, Clone)]
-pub struct CopyPlace {
-    /// The folder of the copy.
-    pub folder: PathBuf,
-    /// The folder with keys and checkpoints.
-    pub home: PathBuf,
-    pub system: System,
-    pub options: LedgerOptions,
-}
 
 /// A copy that follows the log.
 #[derive(Debug)]
@@ -92,8 +42,18 @@ pub(crate) struct Follower {
     before: u64,
     /// Hash of the last block of the copy.
     end: Option<Digest>,
+    /// That block itself.
+    last_block: Bytes,
     /// True if that block was found in the log.
     is_found: bool,
+    /// Its sequence number there.
+    pub(crate) end_sequence: u64,
+    /// The sequence number after which blocks were skipped, because an earlier one was missing.
+    skipped_after: Option<u64>,
+    /// The server has lost no message between the last block and this sequence number.
+    unbroken: u64,
+    evidence: Evidence,
+    stored_evidence: Evidence,
     pub(crate) place: CopyPlace,
 }
 
@@ -161,44 +121,23 @@ impl Follower {
         place: &CopyPlace,
         copy: LedgerCopy,
     ) -> Result<Self, ClusterError> {
+        let last = copy.block_of(copy.records().saturating_sub(1))?;
+        let evidence = Evidence::load(place)?;
         Ok(Self {
             server: server.clone(),
-            end: copy.last_block()?,
+            end: last.as_ref().map(Block::hash),
+            last_block: last.map(|block| block.encode().into()).unwrap_or_default(),
+            end_sequence: 0,
+            skipped_after: None,
+            unbroken: 0,
+            stored_evidence: evidence.clone(),
+            evidence,
             copy,
             last: 0,
             before: 0,
             is_found: false,
             place: place.clone(),
         })
-    }
-
-    /// Appends all blocks of a ledger to the log, which must be empty or have the first of these
-    /// blocks. Returns the number of records.
-    pub(crate) fn upload(
-        server: &Arc<dyn LedgerServer>,
-        place: &CopyPlace,
-    ) -> Result<u64, ClusterError> {
-        let (folder, home) = (&place.folder, &place.home);
-        let copy = LedgerCopy::open(folder, home, place.system.clone(), &place.options, None)?;
-        let mut follower = Self::new(server, place, copy)?;
-        let mut tries = 1;
-        loop {
-            let next = match follower.common_records() {
-                Err(ClusterError::EmptyLog { .. }) => 0,
-                common => common?,
-            };
-            match follower.append_from(next) {
-                Ok(true) => break,
-                Ok(false) => {}
-                // A cluster confirms a new stream shortly before it listens.
-                Err(ClusterError::Server(_)) if tries < TRIES => tries += 1,
-                Err(error) => return Err(error),
-            }
-        }
-        follower.store_position();
-        let records = follower.copy.records();
-        follower.copy.close()?;
-        Ok(records)
     }
 
     /// Finds the end of the copy in the log, and reads all later messages.
@@ -216,8 +155,7 @@ impl Follower {
         let stored = LogPosition::load(self.copy.derived().as_ref()).0;
         loop {
             for start in [stored, 0] {
-                (self.last, self.before) = (start, start);
-                self.is_found = false;
+                self.begin_after(start);
                 while self.follow()? {
                     if self.is_found {
                         progress(self);
@@ -227,6 +165,7 @@ impl Follower {
                     return Ok(());
                 }
             }
+            self.show();
             let next = self.common_records()?;
             let missing = self.copy.records().saturating_sub(next);
             if missing == 0 {
@@ -238,9 +177,16 @@ impl Follower {
                 "the server has lost the latest records; this host restores them"
             );
             if self.append_from(next)? {
+                self.is_found = true;
                 return Ok(());
             }
         }
+    }
+
+    /// Looks for the end of the copy after this sequence number.
+    const fn begin_after(&mut self, sequence: u64) {
+        (self.last, self.before, self.end_sequence) = (sequence, sequence, sequence);
+        (self.is_found, self.skipped_after, self.unbroken) = (false, None, 0);
     }
 
     /// Reads the next messages. Returns false if there are none.
@@ -256,6 +202,7 @@ impl Follower {
             self.copy.apply_erasures()?;
         }
         self.copy.save_if_due();
+        self.keep_evidence()?;
         Ok(!messages.is_empty())
     }
 
@@ -287,25 +234,34 @@ impl Follower {
     }
 
     /// Adds the next block to the copy, after its components.
-    fn add(&mut self, block: &[u8]) -> Result<(), ClusterError> {
-        for digest in self.copy.missing_artifacts(block) {
+    fn add(&mut self, block: Bytes) -> Result<(), ClusterError> {
+        for digest in self.copy.missing_artifacts(&block) {
             self.fetch_component(&digest)?;
         }
-        self.end = Some(self.copy.add(block)?);
+        self.end = Some(self.copy.add(&block)?);
+        self.last_block = block;
         Ok(())
     }
 
     /// Returns false if reading continues at another place than after this message.
     fn take(&mut self, message: &LogMessage) -> Result<bool, ClusterError> {
-        let next = message::next_block(&*self.server, message, self.copy.next_block())?;
-        let (is_end, records_before) = if let Some(block) = next {
-            self.add(&block)?;
-            (true, 0)
-        } else if let Some((header, hash)) = message::header(&message.payload) {
-            (!self.is_found && Some(hash) == self.end, header.first)
+        let next = message::next_block(&*self.server, message, self.copy.next_block());
+        let lacks_parts = matches!(&next, Err(error) if *error.0 == *MISSING_PART);
+        if !lacks_parts && let Some(block) = next? {
+            self.add(block)?;
+            self.found_end_at(message.sequence);
+            let skipped_after = self.skipped_after.take();
+            self.last = skipped_after.map_or(self.last, |after| after.min(self.last));
+            return Ok(skipped_after.is_none());
+        }
+        let sealed = message::sealed(&message.payload);
+        let (is_end, records_before) = if let Some((header, block)) = &sealed {
+            let is_end = !self.is_found && Some(block.hash()) == self.end;
+            (is_end, header.first + u64::from(lacks_parts))
         } else if let Some(anchor) = Anchor::decode(&message.payload) {
             let is_end = !self.is_found && Some(anchor.last) == self.end;
-            (is_end && self.anchor_in(message)?.is_some(), anchor.records)
+            let is_valid = || Anchor::valid_in(&*self.server, message, self.copy.id());
+            (is_end && is_valid()?.is_some(), anchor.records)
         } else {
             (false, 0)
         };
@@ -313,107 +269,26 @@ impl Follower {
             return Ok(false);
         }
         if is_end {
-            (self.before, self.is_found) = (self.last, true);
+            self.found_end_at(message.sequence);
+        } else if let Some(sealed) = sealed
+            && self.doubt(message.sequence, sealed, lacks_parts)?
+        {
+            return Ok(false);
         }
         self.last = message.sequence;
         Ok(true)
     }
 
-    /// Stores the position in the log for the next start.
+    const fn found_end_at(&mut self, sequence: u64) {
+        (self.before, self.is_found) = (self.last, true);
+        (self.last, self.end_sequence) = (sequence, sequence);
+    }
+
+    /// Stores the position in the log for the next start, unless skipped blocks may lie before it.
     pub(crate) fn store_position(&self) {
-        if let Some(derived) = self.copy.derived() {
+        if let Some(derived) = self.copy.derived().filter(|_| self.loss().is_none()) {
             LogPosition(self.before).store(&derived);
         }
-    }
-
-    /// Number of records in the first blocks of the log that the copy also has. Leaves `last` at the end
-    /// of the log, unless the log has more blocks than the copy.
-    pub(crate) fn common_records(&mut self) -> Result<u64, ClusterError> {
-        let other = |record| ClusterError::OtherHistory {
-            folder: self.place.folder.clone(),
-            record,
-        };
-        let mut common = 0;
-        // An interrupted restoration can leave anchors and nothing else.
-        let mut is_empty = true;
-        let mut has_own_blocks = false;
-        self.last = 0;
-        while let Some(message) = self.server.next(self.last)? {
-            self.last = message.sequence;
-            if let Some(anchor) = self.anchor_in(&message)? {
-                let last = anchor.records.saturating_sub(1);
-                match self.copy.block_of(last)? {
-                    Some(own) if own.hash() == anchor.last => common = anchor.records,
-                    Some(_) => return Err(other(last)),
-                    None => return Ok(self.copy.records()),
-                }
-            } else if Anchor::decode(&message.payload).is_none() {
-                is_empty = false;
-            }
-            let Some((header, hash)) = message::header(&message.payload) else {
-                continue;
-            };
-            has_own_blocks |= header.ledger == self.copy.id();
-            if header.ledger != self.copy.id() || header.first != common {
-                continue;
-            }
-            let own = self.copy.block_of(common)?;
-            let Some(own) = own else {
-                // The log has all blocks of the copy, and more.
-                return Ok(common);
-            };
-            if own.hash() != hash {
-                return Err(other(common));
-            }
-            common += header.count;
-        }
-        match (common, is_empty) {
-            (0, true) => Err(ClusterError::EmptyLog {
-                folder: self.place.folder.clone(),
-                records: self.copy.records(),
-            }),
-            (0, _) if has_own_blocks => Err(ClusterError::LostBeginning),
-            (0, _) => Err(other(0)),
-            (common, _) => Ok(common),
-        }
-    }
-
-    /// Appends the blocks of the copy to the log, beginning with record `next`. Returns false if the log
-    /// changed in the meantime.
-    fn append_from(&mut self, mut next: u64) -> Result<bool, ClusterError> {
-        let blocks = self.copy.blocks();
-        let erased = blocks.erased_since(blocks.shared_since()?)?;
-        if erased.first_from(next).is_some() {
-            return self.restore_archive(&erased);
-        }
-        while let Some(block) = self.copy.block_of(next)? {
-            for artifact in self.copy.artifacts_of(&block)? {
-                message::put_content(&*self.server, &Digest::of(&artifact), &artifact)?;
-            }
-            let message = message::encode(&*self.server, &block.encode())?;
-            if !self.append(&message)? {
-                return Ok(false);
-            }
-            next += block.envelopes.len() as u64;
-        }
-        Ok(true)
-    }
-
-    /// Appends a message after the last one that was read. Returns false if the log changed in the meantime.
-    fn append(&mut self, message: &Bytes) -> Result<bool, ServerError> {
-        match self.server.append(message, self.last) {
-            Ok(sequence) => (self.before, self.last) = (self.last, sequence),
-            Err(error) => {
-                let last = self.server.last()?;
-                if last.map_or(0, |last| last.sequence) == self.last {
-                    return Err(error);
-                }
-                // Another host may be appending the same blocks.
-                tracing::debug!(%error, "the log has changed");
-                return Ok(false);
-            }
-        }
-        Ok(true)
     }
 }
 
@@ -448,9 +323,10 @@ pub(crate) fn update_copy(
     match Follower::open(server, place)? {
         OpenedLedger::Found(follower) => {
             let end = (follower.copy.id(), follower.copy.records());
+            let loss = follower.loss();
             follower.store_position();
             follower.copy.close()?;
-            Ok(Some(end))
+            loss.map_or(Ok(Some(end)), |loss| Err(loss.into()))
         }
         OpenedLedger::Missing { .. } => Ok(None),
     }

@@ -1,7 +1,8 @@
 //! Reads the first record of a shared ledger without copying the ledger.
 
 use crate::archive::ArchiveReader;
-use crate::follower::{ClusterError, first_block, lacks_beginning};
+use crate::error::ClusterError;
+use crate::follower::{first_block, lacks_beginning};
 use crate::shared_ledger::SharedLedger;
 use manes_format::block::Block;
 use manes_format::record::Envelope;

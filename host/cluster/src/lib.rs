@@ -10,11 +10,17 @@
 //! | `address` | the address of a shared ledger, and the credentials for its server |
 //! | `server` | the few operations that this crate needs from a server |
 //! | `connect` | connects to a NATS server, and opens the stream of a ledger |
-//! | `settings` | the settings of that stream, and which of them endanger records |
-//! | `nats` | the operations on that stream |
+//! | `login` | credentials and TLS, for each new connection |
+//! | `settings`, `sizes` | the settings of that stream, and which of them endanger records |
+//! | `nats`, `stored` | the operations on that stream |
+//! | `raw` | the connection on which the messages of other programs arrive |
+//! | `rivals` | another ledger on the same subjects |
+//! | `problems` | the states that need a person |
 //! | `message` | blocks and artifacts as messages; large ones in parts |
 //! | `log` | the commit protocol: how the leader appends a block |
 //! | `follower` | reading the log into this host's copy |
+//! | `evidence` | what proves that a copy lacks confirmed blocks |
+//! | `comparison` | what the log lacks of a copy |
 //! | `cut` | removing erased bodies from the server |
 //! | `archive`, `piece` | the blocks that have left the log then |
 //! | `position` | where reading the log continues after a restart |
@@ -33,44 +39,58 @@
 //! - The log is the truth. A block exists when the server has stored it.
 //! - A host appends a block only after the last message that it knows. The server checks this, so two
 //!   hosts cannot lead at the same time.
+//! - A host with evidence that its copy is incomplete does not lead.
 
 mod address;
 mod archive;
+mod comparison;
 mod connect;
 mod connection;
 mod cut;
+mod error;
 mod events;
+mod evidence;
 mod follower;
 mod genesis;
 mod handshake;
 mod identity;
 mod join;
 mod log;
+mod login;
 mod message;
 mod nats;
 mod partitions;
 mod peers;
 mod piece;
+mod place;
 mod position;
 mod presence;
+mod problems;
+mod raw;
 mod reply_subject;
 mod requests;
+mod rivals;
 mod server;
 mod settings;
 mod shared_ledger;
 pub mod simulated;
+mod sizes;
 mod standby;
+mod stored;
 #[cfg(test)]
 mod tests;
 
 pub use address::{AddressError, Credentials, SharedAddress};
 pub use connect::ConnectError;
 pub use connection::RemoteListener;
+pub use error::ClusterError;
 pub use events::{IncomingEvent, IncomingEvents, OutgoingEvents};
-pub use follower::{ClusterError, CopyPlace};
+pub use evidence::Loss;
 pub use identity::{HostIdentity, Term};
 pub use join::{JoinSnapshot, SnapshotDeployments};
 pub use peers::{PeerListener, PeerService};
+pub use place::CopyPlace;
+pub use problems::Problem;
 pub use reply_subject::ReplyPrefix;
 pub use requests::{IncomingRequest, IncomingRequests, Requester};
 pub use server::{HostInfo, HostObstacles, HostStatus, ServerError};

@@ -11,11 +11,13 @@
 
 use crate::archive::Anchor;
 use crate::cut::{CutError, LogCut};
+use crate::evidence::{self, CopyEnd};
 use crate::message;
 use crate::position::LogPosition;
 use crate::server::{HostInfo, LedgerServer, Presence, ServerError, persist};
 use bytes::Bytes;
 use manes_format::ids::Digest;
+use manes_ledger::keystore::Keystore;
 use manes_ledger::{
     DerivedFiles, LedgerError, NextBlock, PendingCut, SharedLog, SharedLogError, StoredBlocks,
 };
@@ -35,6 +37,7 @@ const POSITION_BLOCKS: u64 = 1_024;
 pub(crate) struct LeaderLog {
     server: Arc<dyn LedgerServer>,
     host: HostInfo,
+    keystore: Keystore,
     end: Mutex<LogEnd>,
     /// The sequence number of the last message, for other hosts.
     known: Arc<AtomicU64>,
@@ -60,7 +63,12 @@ struct LogEnd {
 
 impl LeaderLog {
     /// The log of a host that begins to lead after the message `last`.
-    pub(crate) fn new(server: Arc<dyn LedgerServer>, last: u64, host: &HostInfo) -> Self {
+    pub(crate) fn new(
+        server: Arc<dyn LedgerServer>,
+        last: u64,
+        host: &HostInfo,
+        keystore: Keystore,
+    ) -> Self {
         let end = LogEnd {
             last,
             before: last,
@@ -72,6 +80,7 @@ impl LeaderLog {
         Self {
             server,
             host: host.clone(),
+            keystore,
             end: Mutex::new(end),
             known: Arc::new(AtomicU64::new(last)),
             derived: OnceLock::new(),
@@ -93,6 +102,10 @@ impl LeaderLog {
         end.own = Some(Digest::of(own));
         end.blocks += 1;
         self.known.store(sequence, Ordering::Relaxed);
+        if let Some(block) = message::block_bytes(own) {
+            let keystore = self.keystore.clone();
+            self.server.show_copy(CopyEnd { keystore, block });
+        }
         if end.presence.is_none() {
             // If this fails, the next block repeats it.
             end.presence = self
@@ -165,7 +178,12 @@ impl LeaderLog {
                 continue;
             }
             let block = message::next_block(&*self.server, &found, next);
-            if block.map_err(unavailable)?.is_some() {
+            let is_beyond = |(_, block)| evidence::is_beyond(next.0, &block);
+            // As a follower, this host finds out what is missing.
+            if matches!(&block, Err(error) if *error.0 == *message::MISSING_PART)
+                || block.map_err(unavailable)?.is_some()
+                || message::sealed(&found.payload).is_some_and(is_beyond)
+            {
                 return Err(SharedLogError::Superseded);
             }
             end.last = found.sequence;
@@ -193,7 +211,7 @@ impl LeaderLog {
 impl SharedLog for LeaderLog {
     fn append(&self, block: &[u8], next: NextBlock<'_>) -> Result<(), SharedLogError> {
         let mut end = self.end.lock();
-        let own = message::encode(&*self.server, block).map_err(unavailable);
+        let own = message::encode(&*self.server, block, message::put_content).map_err(unavailable);
         let appended = own.and_then(|own| self.append_after(&mut end, &own, next));
         if let Err(SharedLogError::Unavailable { .. }) = &appended {
             end.failures += 1;
@@ -280,7 +298,9 @@ fn unfinished(error: impl Into<CutError>) -> LedgerError {
     match error.into() {
         CutError::Ledger(error) => error,
         CutError::Server(error) => LedgerError::SharedErasure {
-            why: format!("{error}. The server keeps the content until the erasure is repeated"),
+            why: format!(
+                "{error}. The server keeps the content until a leader has finished the erasure"
+            ),
         },
     }
 }

@@ -23,8 +23,15 @@ pub(crate) const ANCHOR: u8 = 2;
 /// Bytes of a SHA-256.
 const DIGEST_BYTES: usize = 32;
 
-/// The message for a block. Stores a large block first.
-pub(crate) fn encode(server: &dyn LedgerServer, bytes: &[u8]) -> Result<Bytes, ServerError> {
+/// The error for the next block, if the server has only its header.
+pub(crate) const MISSING_PART: &str = "a part of a large block is missing on the server";
+
+/// The message for a block. A large block is stored first, with `put`.
+pub(crate) fn encode(
+    server: &dyn LedgerServer,
+    bytes: &[u8],
+    put: fn(&dyn LedgerServer, &Digest, &[u8]) -> Result<(), ServerError>,
+) -> Result<Bytes, ServerError> {
     let mut message = BytesMut::with_capacity(1 + bytes.len().min(PART_BYTES));
     if bytes.len() < PART_BYTES {
         message.put_u8(BLOCK);
@@ -32,7 +39,7 @@ pub(crate) fn encode(server: &dyn LedgerServer, bytes: &[u8]) -> Result<Bytes, S
         return Ok(message.freeze());
     }
     let digest = Digest::of(bytes);
-    put_content(server, &digest, bytes)?;
+    put(server, &digest, bytes)?;
     let block = Block::decode(bytes).map_err(ServerError::new)?;
     let head = Block {
         envelopes: Vec::new(),
@@ -80,9 +87,7 @@ pub(crate) fn next_block(
         }
         last = later.sequence;
     }
-    Err(ServerError::new(
-        "a part of a large block is missing on the server",
-    ))
+    Err(ServerError::new(MISSING_PART))
 }
 
 /// The hash of the block in a message.
@@ -97,13 +102,39 @@ pub(crate) fn is_later_block(message: &Bytes) -> bool {
 
 /// The header and the hash of the block in a message.
 pub(crate) fn header(message: &Bytes) -> Option<(BlockHeader, Digest)> {
+    sealed(message).map(|(header, block)| (header, block.hash()))
+}
+
+/// The encoded block in a message. A large one lacks its records.
+pub(crate) fn block_bytes(message: &Bytes) -> Option<Bytes> {
     let from = match *message.first()? {
         BLOCK => 1,
         LARGE_BLOCK => 1 + DIGEST_BYTES,
         _ => return None,
     };
-    let block = Block::decode(message.get(from..)?).ok()?;
-    Some((BlockHeader::decode(&block.header).ok()?, block.hash()))
+    (from <= message.len()).then(|| message.slice(from..))
+}
+
+/// The same block with its header, unchecked.
+pub(crate) fn sealed(message: &Bytes) -> Option<(BlockHeader, Block)> {
+    let block = Block::decode(&block_bytes(message)?).ok()?;
+    Some((BlockHeader::decode(&block.header).ok()?, block))
+}
+
+/// The block in a message with its records, unchecked. `None` if a part is missing.
+pub(crate) fn whole_block(
+    server: &dyn LedgerServer,
+    message: &Bytes,
+) -> Result<Option<Block>, ServerError> {
+    let head = sealed(message).map(|(_, block)| block);
+    let Some(digest) = message
+        .strip_prefix(&[LARGE_BLOCK])
+        .and_then(<[u8]>::first_chunk)
+    else {
+        return Ok(head);
+    };
+    let whole = content(server, &Digest(*digest))?.and_then(|bytes| Block::decode(&bytes).ok());
+    Ok(whole.filter(|whole| head.is_some_and(|head| head.seal == whole.seal)))
 }
 
 /// Stores a content under its SHA-256, unless it is already stored.
@@ -117,7 +148,30 @@ pub(crate) fn put_content(
     if server.part(digest, last)?.is_some() && (last == 0 || server.part(digest, 0)?.is_some()) {
         return Ok(());
     }
-    for number in 0..=last {
+    put_parts(server, digest, content, |_| Ok(true))
+}
+
+/// Like [`put_content`], for a server that may have lost any part.
+pub(crate) fn restore_content(
+    server: &dyn LedgerServer,
+    digest: &Digest,
+    content: &[u8],
+) -> Result<(), ServerError> {
+    put_parts(server, digest, content, |number| {
+        Ok(server.part(digest, number)?.is_none())
+    })
+}
+
+fn put_parts(
+    server: &dyn LedgerServer,
+    digest: &Digest,
+    content: &[u8],
+    is_needed: impl Fn(usize) -> Result<bool, ServerError>,
+) -> Result<(), ServerError> {
+    for number in 0..=content.len() / PART_BYTES {
+        if !is_needed(number)? {
+            continue;
+        }
         let from = number * PART_BYTES;
         let to = content.len().min(from + PART_BYTES);
         let part = content.get(from..to).unwrap_or_default();
@@ -133,7 +187,18 @@ pub(crate) fn content(
 ) -> Result<Option<Bytes>, ServerError> {
     let mut content = BytesMut::new();
     for number in 0.. {
-        let Some(part) = server.part(digest, number)? else {
+        let mut part = server.part(digest, number)?;
+        for _ in 0..server.replica_reads() {
+            if part.is_some() {
+                break;
+            }
+            // A replica that does not answer is as good as one that lacks the part.
+            match server.part_of_any_replica(digest, number) {
+                Ok(found) => part = found,
+                Err(_) => break,
+            }
+        }
+        let Some(part) = part else {
             return Ok(None);
         };
         content.put_slice(&part);

@@ -4,22 +4,28 @@
 //! runs on a thread of its own. So the ledger can wait for the server on any thread.
 
 mod erasing;
+mod foreign;
 mod watch;
 
 use crate::address::{Credentials, SharedAddress};
 use crate::connect::{self, ConnectError, NO_ANSWER, OpenedStream, describe, failed};
+use crate::evidence::CopyEnd;
 use crate::identity::Term;
 use crate::presence::Roster;
+use crate::raw::RawClient;
+use crate::rivals::Rivals;
 use crate::server::{
-    HostInfo, HostStatus, LeaderState, LedgerServer, LogMessage, Presence, ServerError,
+    HostInfo, HostStatus, LeaderState, LedgerServer, LogMessage, Presence, REPLICA_READS,
+    ServerError,
 };
-use crate::settings::{UnfitStream, filler_subject};
+use crate::settings::{UnfitStream, filler_subject, stream_of};
+use crate::stored;
 use async_nats::Client;
 use async_nats::connection::State;
+use async_nats::jetstream::Context;
 use async_nats::jetstream::context::PublishErrorKind;
 use async_nats::jetstream::message::{PublishMessage, StreamMessage};
-use async_nats::jetstream::stream::{DirectGetErrorKind, Info, LastRawMessageErrorKind};
-use async_nats::jetstream::{self, Context};
+use async_nats::jetstream::stream::{DirectGetError, DirectGetErrorKind, Info};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use manes_format::ids::Digest;
@@ -37,7 +43,7 @@ use watch::StreamWatch;
 /// Time limit for an operation, with the time to send it.
 const REQUEST_MAX: Duration = Duration::from_secs(5);
 /// The error of a server whose limits are used up.
-const NO_SPACE: &str = "the NATS server has no space left for this ledger. Raise `max_file_store` in its \
+pub(crate) const NO_SPACE: &str = "the NATS server has no space left for this ledger. Raise `max_file_store` in its \
                         configuration, or the limits of the account or stream";
 /// Number of requests without an answer after which the client connects to another server.
 const UNANSWERED_MAX: u32 = 3;
@@ -62,6 +68,9 @@ pub(crate) struct NatsServer {
     pub(crate) roster: Roster,
     /// The folder of the copy with which this process leads.
     pub(crate) copy: OnceLock<PathBuf>,
+    /// Known when it leads.
+    rivals: OnceLock<Rivals>,
+    raw: tokio::sync::Mutex<Option<RawClient>>,
 }
 
 impl NatsServer {
@@ -90,6 +99,8 @@ impl NatsServer {
             unanswered: AtomicU32::new(0),
             leader_reads: AtomicU32::new(0),
             copy: OnceLock::new(),
+            rivals: OnceLock::new(),
+            raw: tokio::sync::Mutex::default(),
         })
     }
 
@@ -104,6 +115,23 @@ impl NatsServer {
 
     pub(crate) const fn replicas(&self) -> usize {
         self.opened.replicas
+    }
+
+    /// The size of the log at the start. It is not positive without a limit.
+    pub(crate) const fn max_bytes(&self) -> i64 {
+        self.opened.max_bytes
+    }
+
+    /// The size of the largest message. The client does not learn the limit of an account, and the server disconnects it for a
+    /// larger one.
+    pub(crate) fn max_payload(&self) -> usize {
+        self.client().server_info().max_payload
+    }
+
+    /// Why the client has no connection.
+    pub(crate) fn disconnection(&self) -> Option<String> {
+        let refusal = || self.opened.refusal.lock().clone();
+        (!self.is_connected()).then(|| refusal().unwrap_or_else(|| NO_ANSWER.to_owned()))
     }
 
     /// The client, for connections to the leader.
@@ -125,11 +153,24 @@ impl NatsServer {
         self.subject(&format!("part.{content}.{number}"))
     }
 
-    /// True if the stream has a leader, and all its other servers follow it.
-    pub(crate) fn is_whole(&self) -> Result<bool, ServerError> {
-        let info = self.log_info()?;
-        let mut followers = info.cluster.iter().flat_map(|cluster| &cluster.replicas);
-        Ok(followers.all(|server| server.current && server.active < FOLLOWER_SILENT_MAX))
+    /// The names of the stream's servers that do not follow its leader.
+    pub(crate) fn absent_servers(&self) -> Result<Vec<String>, ServerError> {
+        let followers = self
+            .log_info()?
+            .cluster
+            .into_iter()
+            .flat_map(|cluster| cluster.replicas);
+        let absent =
+            followers.filter(|server| !server.current || server.active >= FOLLOWER_SILENT_MAX);
+        Ok(absent.map(|server| server.name).collect())
+    }
+
+    /// A message of the log's stream, according to its leader. Other servers may be behind.
+    fn stored(&self, request: serde_json::Value) -> Result<Option<LogMessage>, ServerError> {
+        let (context, stream) = (self.context().clone(), stream_of(&self.name));
+        let found = self
+            .ask_stream_leader(async move { stored::get(&context, &stream, request, false).await });
+        Ok(found?.map(|found| found.message))
     }
 
     /// The settings and the state of the log's stream, according to its leader.
@@ -148,6 +189,14 @@ impl NatsServer {
         self.opened.client.connection_state() == State::Connected
     }
 
+    /// False if the client does not connect again at once.
+    fn wait_for_connection(&self) -> bool {
+        self.is_connected() || {
+            thread::sleep(ERROR_DELAY);
+            self.is_connected()
+        }
+    }
+
     /// Runs a request on the client's thread and waits for its result.
     fn ask<T: Send + 'static>(
         &self,
@@ -155,9 +204,9 @@ impl NatsServer {
     ) -> Result<T, ServerError> {
         let no_answer = || ServerError::new(NO_ANSWER);
         // Requests of a disconnected client would wait in its memory.
-        if !self.is_connected() {
+        if let Some(why) = self.disconnection() {
             thread::sleep(ERROR_DELAY);
-            return Err(no_answer());
+            return Err(ServerError::new(why));
         }
         let answer = self
             .thread
@@ -245,10 +294,14 @@ impl NatsServer {
 
     fn publish(&self, subject: String, message: PublishMessage) -> Result<u64, ServerError> {
         self.allow_write()?;
-        let context = self.opened.context.clone();
+        let (context, domain) = (self.opened.context.clone(), self.opened.domain.clone());
         self.ask_stream_leader(async move {
             let sent = async { context.send_publish(subject, message).await?.await };
             match sent.await {
+                // A stream behind a leaf node can listen on the same subject.
+                Ok(stored) if !domain.is_empty() && stored.domain != domain => {
+                    Err(ServerError::new(crate::rivals::RIVAL))
+                }
                 Ok(stored) => Ok(stored.sequence),
                 Err(error) => {
                     if error.kind() != PublishErrorKind::WrongLastSequence {
@@ -325,25 +378,11 @@ impl LedgerServer for NatsServer {
     }
 
     fn next(&self, after: u64) -> Result<Option<LogMessage>, ServerError> {
-        let stream = self.opened.stream.clone();
-        let subject = self.subject("log");
-        self.ask_stream_leader(async move {
-            // The leader of the stream answers this request. Other servers may be behind.
-            let found = stream
-                .raw_message_builder()
-                .next_by_subject(subject)
-                .sequence(after + 1)
-                .send();
-            raw(found.await)
-        })
+        self.stored(stored::next(&self.subject("log"), after + 1))
     }
 
     fn last(&self) -> Result<Option<LogMessage>, ServerError> {
-        let stream = self.opened.stream.clone();
-        let subject = self.subject("log");
-        self.ask_stream_leader(async move {
-            raw(stream.get_last_raw_message_by_subject(&subject).await)
-        })
+        self.stored(stored::last(&self.subject("log")))
     }
 
     fn read(&self, after: u64, max: usize) -> Result<Vec<LogMessage>, ServerError> {
@@ -353,12 +392,56 @@ impl LedgerServer for NatsServer {
         }
         match self.read_from_any_server(after, max) {
             // A frozen server gets a share of these requests for over a minute.
-            Err(error) if error == ServerError::new(NO_ANSWER) => {
+            // The client also fails at a stranger's message whose headers it cannot read, or mistakes it for an error.
+            Err(_) if self.wait_for_connection() => {
                 self.leader_reads.store(LEADER_READS, Ordering::Relaxed);
                 self.read_from_stream_leader(after, max)
             }
             read => read,
         }
+    }
+
+    fn replica_reads(&self) -> usize {
+        if self.replicas() > 1 {
+            REPLICA_READS
+        } else {
+            0
+        }
+    }
+
+    fn is_on_all_replicas(&self, sequence: u64) -> Result<bool, ServerError> {
+        for _ in 0..=self.replica_reads() {
+            let stream = self.opened.stream.clone();
+            if self
+                .ask(async move { direct(stream.direct_get(sequence).await) })?
+                .is_none()
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn part_of_any_replica(
+        &self,
+        content: &Digest,
+        number: usize,
+    ) -> Result<Option<Bytes>, ServerError> {
+        let (stream, subject) = (
+            self.opened.stream.clone(),
+            self.part_subject(content, number),
+        );
+        self.ask(async move { direct(stream.direct_get_first_for_subject(subject).await) })
+    }
+
+    fn show_copy(&self, end: CopyEnd) {
+        if self.roster.own().copy.replace(end).is_none() {
+            let _client_has_stopped = self.thread.wait(self.roster.clone().show_copy());
+        }
+    }
+
+    fn copies(&self, challenge: [u8; 16]) -> Result<Vec<Bytes>, ServerError> {
+        self.ask(self.roster.clone().copies(challenge))
     }
 
     fn check_settings(&self) -> Result<(), UnfitStream> {
@@ -379,17 +462,9 @@ impl LedgerServer for NatsServer {
     }
 
     fn part(&self, content: &Digest, number: usize) -> Result<Option<Bytes>, ServerError> {
-        let stream = self.opened.stream.clone();
-        let subject = self.part_subject(content, number);
-        self.ask_stream_leader(async move {
-            // The first message counts, so a part cannot be replaced later.
-            let first = stream
-                .raw_message_builder()
-                .next_by_subject(subject)
-                .sequence(1)
-                .send();
-            Ok(raw(first.await)?.map(|found| found.payload))
-        })
+        // The first message counts, so a part cannot be replaced later.
+        let first = self.stored(stored::next(&self.part_subject(content, number), 1))?;
+        Ok(first.map(|found| found.payload))
     }
 
     fn leader(&self, term: &Term, challenge: [u8; 16]) -> LeaderState {
@@ -412,15 +487,11 @@ impl LedgerServer for NatsServer {
     }
 }
 
-/// The message in an answer of the stream's leader. `None` if it does not exist.
-fn raw(
-    answer: Result<StreamMessage, jetstream::stream::LastRawMessageError>,
-) -> Result<Option<LogMessage>, ServerError> {
+/// The payload in an answer of any replica. `None` if it lacks the message.
+fn direct(answer: Result<StreamMessage, DirectGetError>) -> Result<Option<Bytes>, ServerError> {
     match answer {
-        Ok(found) => Ok(Some(message(found))),
-        Err(error) => match error.kind() {
-            LastRawMessageErrorKind::NoMessageFound => Ok(None),
-            _ => Err(failed(error)),
-        },
+        Ok(found) => Ok(Some(found.payload)),
+        Err(error) if error.kind() == DirectGetErrorKind::NotFound => Ok(None),
+        Err(error) => Err(failed(error)),
     }
 }

@@ -1,7 +1,7 @@
 //! What the partitions of a service need from their server: connections between their leaders, and a notice that outlasts its author.
 
 use crate::address::partition_name;
-use crate::connect::failed;
+use crate::connect::{self, failed};
 use crate::connection::RemoteListener;
 use crate::events::IncomingEvent;
 use crate::nats::NatsServer;
@@ -9,8 +9,8 @@ use crate::requests::IncomingRequests;
 use crate::server::ServerError;
 use crate::settings::stream_of;
 use crate::shared_ledger::SharedLedger;
+use crate::stored;
 use async_nats::Request;
-use async_nats::jetstream::stream::LastRawMessageErrorKind;
 use bytes::Bytes;
 use std::time::Duration;
 use tokio::io::DuplexStream;
@@ -109,7 +109,14 @@ impl SharedLedger {
             .server
             .context()
             .publish(self.server.subject(NOTICE), notice);
-        sent.await.map_err(failed)?.await.map(drop).map_err(failed)
+        sent.await
+            .map_err(failed)?
+            .await
+            .map(drop)
+            .map_err(|error| match connect::is_full(&error) {
+                true => ServerError::new(crate::nats::NO_SPACE),
+                false => failed(error),
+            })
     }
 
     /// The latest notice of partition 0, according to the leader of its stream.
@@ -118,15 +125,8 @@ impl SharedLedger {
     /// The server did not answer, or lacks that stream.
     pub async fn notice(&self) -> Result<Option<Bytes>, ServerError> {
         let name = partition_name(self.server.name(), 0);
-        let stream = self.server.context().get_stream_no_info(stream_of(&name));
-        let (stream, subject) = (
-            stream.await.map_err(failed)?,
-            format!("manes.{name}.{NOTICE}"),
-        );
-        match stream.get_last_raw_message_by_subject(&subject).await {
-            Ok(message) => Ok(Some(message.payload)),
-            Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => Ok(None),
-            Err(error) => Err(failed(error)),
-        }
+        let request = stored::last(&format!("manes.{name}.{NOTICE}"));
+        let found = stored::get(self.server.context(), &stream_of(&name), request, false).await?;
+        Ok(found.map(|found| found.message.payload))
     }
 }

@@ -29,6 +29,8 @@ pub enum PeerService {
     Work,
     /// The standby passes on the requests at its front door.
     Door,
+    /// The standby reports the outcomes of writes that it could not record.
+    Outcomes,
 }
 
 impl PeerService {
@@ -37,6 +39,7 @@ impl PeerService {
         match self {
             Self::Work => "work",
             Self::Door => "door",
+            Self::Outcomes => "outcomes",
         }
     }
 

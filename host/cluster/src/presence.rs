@@ -3,6 +3,7 @@
 //! Each user of the server can answer here. So the leader signs the challenge in each question.
 
 use crate::connect::failed;
+use crate::evidence::CopyEnd;
 use crate::identity::{HostIdentity, LEADS, Term};
 use crate::join::SnapshotSource;
 use crate::server::{HostInfo, HostObstacles, HostStatus, LeaderState, Presence, ServerError};
@@ -11,6 +12,7 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -23,6 +25,8 @@ const LEADER_MAX: Duration = Duration::from_millis(500);
 const CONTRADICTION_MAX: Duration = Duration::from_millis(30);
 /// Time without another answer after which a list of the hosts is complete.
 const HOSTS_MAX: Duration = Duration::from_millis(300);
+/// Time in which a host has to show the end of its copy.
+const COPIES_MAX: Duration = Duration::from_millis(250);
 /// Number of notices that wait for a standby. Further ones are dropped.
 const NOTICES_MAX: usize = 4;
 
@@ -43,6 +47,20 @@ pub(crate) struct OwnEntry {
     /// Known when it leads.
     pub(crate) identity: Option<HostIdentity>,
     pub(crate) obstacles: HostObstacles,
+    pub(crate) copy: Option<CopyEnd>,
+    pub(crate) backlog: Option<u64>,
+    pub(crate) problems: BTreeMap<String, String>,
+    /// The sequence number of the last message that it has, and of the leader's.
+    known: Arc<AtomicU64>,
+    leaders_last: u64,
+}
+
+impl OwnEntry {
+    /// The number of messages that the leader had at its last answer, and that this host lacks.
+    pub(crate) fn lag(&self) -> u64 {
+        self.leaders_last
+            .saturating_sub(self.known.load(Ordering::Relaxed))
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -115,6 +133,7 @@ impl Roster {
                 end = end.min(Instant::now() + CONTRADICTION_MAX);
             } else if let Ok(Answer { status, proof }) = serde_json::from_slice(&answer.payload) {
                 if proof.is_some_and(|proof| term.is_signed(LEADS, &challenge, &proof)) {
+                    self.own().leaders_last = status.last;
                     return Ok(LeaderState::Leads(status.host));
                 }
                 state = LeaderState::Claimed(status.host);
@@ -131,6 +150,33 @@ impl Roster {
             .map(|answer| answer.payload)
             .collect()
             .await)
+    }
+
+    /// Asks for the ends of all copies. Only the server's report that nobody listens shortens the wait.
+    pub(crate) async fn copies(self, challenge: [u8; 16]) -> Result<Vec<Bytes>, ServerError> {
+        let mut answers = self.ask("copies", challenge.to_vec().into()).await?;
+        let (mut copies, mut end) = (Vec::new(), Instant::now() + COPIES_MAX);
+        while let Ok(Some(answer)) = timeout_at(end, answers.next()).await {
+            match answer.status {
+                Some(_) => end = end.min(Instant::now() + CONTRADICTION_MAX),
+                None => copies.push(answer.payload),
+            }
+        }
+        Ok(copies)
+    }
+
+    /// Answers that question for as long as the client runs.
+    pub(crate) async fn show_copy(self) -> Result<(), ServerError> {
+        let mut questions = self.subscribe("copies").await?;
+        tokio::spawn(async move {
+            while let Some(Message { payload, reply, .. }) = questions.next().await {
+                let end = self.own().copy.clone();
+                if let Some((reply, answer)) = reply.zip(end.and_then(|end| end.answer(&payload))) {
+                    let _client_has_stopped = self.client.publish(reply, answer).await;
+                }
+            }
+        });
+        Ok(())
     }
 
     /// Answers questions for snapshots, one at a time.
@@ -167,6 +213,7 @@ impl Roster {
         leads: bool,
         last: Arc<AtomicU64>,
     ) -> Result<Announcement, ServerError> {
+        self.own().known = last.clone();
         let mut questions = vec![self.subscribe("hosts").await?];
         let (wake, notices) = mpsc::sync_channel(NOTICES_MAX);
         let mut tasks = JoinSet::new();
@@ -185,7 +232,9 @@ impl Roster {
         let mut questions = futures_util::stream::select_all(questions);
         tasks.spawn(async move {
             while let Some(question) = questions.next().await {
+                let problems = self.own().problems.clone();
                 let status = HostStatus {
+                    problems,
                     host: host.clone(),
                     leads,
                     last: last.load(Ordering::Relaxed),

@@ -3,6 +3,7 @@
 //! All functions wait for the answer of the server, so they must not be called on a thread of an
 //! asynchronous runtime. Each call ends after a few seconds, with or without an answer.
 
+use crate::evidence::CopyEnd;
 use crate::identity::Term;
 use crate::settings::UnfitStream;
 use bytes::Bytes;
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::fmt::{self, Debug, Display, Formatter};
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -24,6 +26,11 @@ pub(crate) const LOST_BEGINNING: &str = "the NATS server has deleted the first r
     copies of its hosts still have them. Keep these copies, and see \"Repair the servers\" in docs/retention.md";
 /// How often one request of a long operation is sent.
 pub(crate) const TRIES: usize = 4;
+
+/// Number of messages that are read at a time from a long log.
+pub(crate) const WINDOW: usize = 64;
+/// A client cannot choose the replica that answers. After this many reads, each of three has answered in all but one of 100,000 cases.
+pub(crate) const REPLICA_READS: usize = 32;
 
 /// A message in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,6 +87,9 @@ pub struct HostStatus {
     /// True if it reads a compressed archive. Version 0.4.0 does not.
     #[serde(default)]
     pub decompresses: bool,
+    /// What needs a person, by the [name](crate::Problem::name) of its kind.
+    #[serde(default)]
+    pub problems: BTreeMap<String, String>,
 }
 
 /// Why a host that stands by does not run agents.
@@ -131,9 +141,15 @@ pub(crate) trait LedgerServer: ErasingServer + Send + Sync + Debug + 'static {
     /// The last message of the log. The answer is up to date.
     fn last(&self) -> Result<Option<LogMessage>, ServerError>;
 
-    /// Up to `max` messages of the log after the sequence number `after`, without a gap. The latest
-    /// messages may be missing.
+    /// Up to `max` messages of the log after the sequence number `after`, according to any replica. It may lack the
+    /// latest messages, and those that its disk has lost.
     fn read(&self, after: u64, max: usize) -> Result<Vec<LogMessage>, ServerError>;
+
+    /// How often a read has to be repeated to reach all other replicas.
+    fn replica_reads(&self) -> usize;
+
+    /// False if a replica that answers lacks the message or part with this sequence number.
+    fn is_on_all_replicas(&self, sequence: u64) -> Result<bool, ServerError>;
 
     /// Checks that the settings of the server delete no records. Otherwise all writes fail. A change may take a moment
     /// to be noticed.
@@ -147,6 +163,19 @@ pub(crate) trait LedgerServer: ErasingServer + Send + Sync + Debug + 'static {
 
     /// Reads one part of a content. `None` if it is not stored.
     fn part(&self, content: &Digest, number: usize) -> Result<Option<Bytes>, ServerError>;
+
+    /// Like [`LedgerServer::part`], according to any replica.
+    fn part_of_any_replica(
+        &self,
+        content: &Digest,
+        number: usize,
+    ) -> Result<Option<Bytes>, ServerError>;
+
+    /// Answers [`LedgerServer::copies`] with this block from now on.
+    fn show_copy(&self, end: CopyEnd);
+
+    /// Asks the running hosts for the ends of their copies, and returns all answers unchecked.
+    fn copies(&self, challenge: [u8; 16]) -> Result<Vec<Bytes>, ServerError>;
 
     /// Asks for the host that leads. It has to sign the random `challenge`.
     fn leader(&self, term: &Term, challenge: [u8; 16]) -> LeaderState;
@@ -190,6 +219,36 @@ pub(crate) trait ErasingServer {
 
     /// Removes the messages of the log, and the parts of its contents, before this sequence number.
     fn purge(&self, before: u64) -> Result<(), ServerError>;
+}
+
+/// A wanted message that any replica has between these sequence numbers, both excluded.
+pub(crate) fn search(
+    server: &dyn LedgerServer,
+    between: Range<u64>,
+    is_wanted: impl Fn(&LogMessage) -> Result<bool, ServerError>,
+) -> Result<Option<LogMessage>, ServerError> {
+    let mut unwanted = BTreeSet::new();
+    for round in 0..=server.replica_reads() {
+        let mut after = between.start;
+        while after.saturating_add(1) < between.end {
+            let max =
+                usize::try_from(between.end - after - 1).map_or(WINDOW, |max| max.min(WINDOW));
+            let messages = match round {
+                0 => Vec::from_iter(server.next(after)?),
+                _ => server.read(after, max)?,
+            };
+            after = messages.last().map_or(u64::MAX, |last| last.sequence);
+            for message in messages {
+                if message.sequence < between.end
+                    && unwanted.insert(Digest::of(&message.payload))
+                    && is_wanted(&message)?
+                {
+                    return Ok(Some(message));
+                }
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// Repeats a failed request a few times, so that one lost message does not end a long operation.

@@ -10,6 +10,9 @@ use thiserror::Error;
 /// Replicas of a stream, if the server belongs to a cluster.
 pub(crate) const REPLICAS: usize = 3;
 
+/// Smallest message size that the server must accept: a part and its subject.
+pub(crate) const MESSAGE_BYTES_MIN: usize = 600 << 10;
+
 /// The metadata of a stream on which no host or program of version 0.4.0 depends.
 const MODERN: (&str, &str) = ("manes", "2");
 
@@ -110,12 +113,41 @@ pub(crate) fn check_keeps_records(found: &Config) -> Result<(), UnfitStream> {
         "its retention is not `limits`, so the server keeps records only for consumers"
     } else if found.storage != StorageType::File {
         "it is in memory, not in files"
+    } else if usize::try_from(found.max_message_size)
+        .is_ok_and(|bytes| (1..MESSAGE_BYTES_MIN).contains(&bytes))
+    {
+        "its max_msg_size is below 600 KB, so one large record would stop all others"
     } else if found.subject_transform.is_some() {
         "its subject_transform can store records where no host finds them"
     } else {
         return Ok(());
     };
     refuse(found, problem)
+}
+
+/// Says so if a stream has used nine tenths of its size.
+pub(crate) fn shortage(found: &Config, bytes: u64) -> Option<String> {
+    let max = u64::try_from(found.max_bytes).ok().filter(|max| *max > 0)?;
+    (bytes >= max / 10 * 9).then(|| {
+        format!(
+            "the stream {0} has used {bytes} of its {max} bytes, and refuses new messages when it is full; raise its size with `nats stream edit {0} --max-bytes`",
+            found.name
+        )
+    })
+}
+
+/// Says so if a stream of incoming messages can delete one that no host has read.
+pub(crate) fn leak(found: &Config) -> Option<String> {
+    let has_limit = found.max_bytes > 0 || found.max_messages > 0;
+    let leaks = found.max_age != Duration::ZERO
+        || (has_limit && found.discard != DiscardPolicy::New)
+        || (found.max_messages_per_subject > 0 && !found.discard_new_per_subject);
+    leaks.then(|| {
+        format!(
+            "the limits of the stream {} delete confirmed messages before they become events; remove max_age, and set `discard: new`",
+            found.name
+        )
+    })
 }
 
 /// Warnings about the settings with which a failure or a mistake can lose records.

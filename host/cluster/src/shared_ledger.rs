@@ -1,14 +1,21 @@
 //! A ledger on a server, as the commands use it.
 
 use crate::address::{Credentials, SharedAddress};
+use crate::archive::Anchor;
+use crate::comparison;
 use crate::connect::ConnectError;
 use crate::connection::RemoteListener;
+use crate::error::ClusterError;
 use crate::events::{IncomingEvents, OutgoingEvents};
-use crate::follower::{self, ClusterError, CopyPlace, Follower};
+use crate::evidence::{self, CopyView, Loss};
+use crate::follower::{self, Follower};
 use crate::identity::{HostIdentity, Resignation};
 use crate::join::SnapshotSource;
+use crate::message;
 use crate::nats::NatsServer;
 use crate::peers::{self, PeerListener, PeerService};
+use crate::place::CopyPlace;
+use crate::problems::Problem;
 use crate::reply_subject::ReplyPrefix;
 use crate::requests::IncomingRequests;
 use crate::server::{
@@ -17,13 +24,18 @@ use crate::server::{
 use crate::settings;
 use crate::standby::{self, StandbyObserver};
 use manes_format::ids::{LedgerId, PublicKey};
-use manes_ledger::{EmbeddedLedger, Ledger, OpenError};
+use manes_format::verify::ChainVerifier;
+use manes_ledger::{EmbeddedLedger, Ledger, LedgerReader, OpenError};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::DuplexStream;
 
 /// The last part of the subject at which commands reach the API of the leader.
 const API: &str = "connect";
+/// Time between two looks at a copy that another process writes.
+const COPY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A ledger that several hosts share.
 #[derive(Debug, Clone)]
@@ -71,6 +83,7 @@ impl SharedLedger {
             home: place.home.clone(),
         });
         self.server.roster.own().identity = identity;
+        self.server.begin_to_lead(ledger.id());
         Ok(ledger)
     }
 
@@ -105,12 +118,63 @@ impl SharedLedger {
         self.server.roster.own().obstacles = obstacles;
     }
 
-    /// True if all servers of the ledger follow their leader.
+    /// Notes or ends a problem of this host. Returns true if it is new.
+    pub fn set_problem(&self, kind: Problem, why: Option<String>) -> bool {
+        let problems = &mut self.server.roster.own().problems;
+        match why {
+            Some(why) => problems.insert(kind.name().to_owned(), why).is_none(),
+            None => {
+                problems.remove(kind.name());
+                false
+            }
+        }
+    }
+
+    /// The problems of this host, by the names of their kinds.
+    #[must_use]
+    pub fn problems(&self) -> BTreeMap<String, String> {
+        let mut problems = self.server.roster.own().problems.clone();
+        problems.extend(
+            self.server
+                .disconnection()
+                .map(|why| (Problem::Server.name().to_owned(), why)),
+        );
+        problems
+    }
+
+    /// The number of messages by which this host's copy is behind the leader.
+    #[must_use]
+    pub fn lag(&self) -> u64 {
+        self.server.roster.own().lag()
+    }
+
+    /// Says so if another ledger receives the same messages. Only the leader may ask.
+    pub async fn rival(&self) -> Option<&'static str> {
+        self.server
+            .has_rival()
+            .await
+            .then_some(crate::rivals::RIVAL)
+    }
+
+    /// Says which stream is nearly full, or deletes messages that wait to become events. Only the leader may ask.
+    pub async fn check_space(&self) -> Option<String> {
+        let (messages, danger) = self.server.backlog().await.ok().unzip();
+        self.server.roster.own().backlog = messages;
+        self.server.shortage().or(danger.flatten())
+    }
+
+    /// The number of these messages at the last check, if the server has told it.
+    #[must_use]
+    pub fn backlog(&self) -> Option<u64> {
+        self.server.roster.own().backlog
+    }
+
+    /// The names of the ledger's servers that do not follow their leader.
     ///
     /// # Errors
     /// The server did not answer, for example during an election.
-    pub fn has_all_servers(&self) -> Result<bool, ServerError> {
-        self.server.is_whole()
+    pub fn absent_servers(&self) -> Result<Vec<String>, ServerError> {
+        self.server.absent_servers()
     }
 
     /// Adds all new records to this host's copy. If a host on this machine keeps the copy up to date,
@@ -134,6 +198,49 @@ impl SharedLedger {
             tracing::error!("{LOST_BEGINNING}");
         }
         Ok(end)
+    }
+
+    /// Reads the whole log and the archive, and compares them with a copy.
+    ///
+    /// # Errors
+    /// The server did not answer, or the copy cannot be read.
+    pub fn audit(&self, copy: &LedgerReader) -> Result<Option<Loss>, ClusterError> {
+        let view = CopyView {
+            chain: &copy.verified(ChainVerifier::end),
+            block_of: &|record| Ok(copy.block_of(record)?.map(|(_, block)| block)),
+        };
+        comparison::audit(&*self.server, &view)
+    }
+
+    /// Waits until another process has brought a copy up to the present end of the log. False if that takes longer than `time`.
+    ///
+    /// # Errors
+    /// The server did not answer, or the copy cannot be read.
+    pub fn await_copy(&self, copy: &LedgerReader, time: Duration) -> Result<bool, ClusterError> {
+        let Some(last) = self.server.last()? else {
+            return Ok(true);
+        };
+        let chain = copy.verified(ChainVerifier::end);
+        let sealed = message::sealed(&last.payload)
+            .filter(|(header, block)| evidence::is_sealed(&chain, header, block));
+        let anchor = Anchor::valid_in(&*self.server, &last, copy.id())?;
+        let end = sealed
+            .map(|(header, _)| header.first + header.count)
+            .or(anchor.map(|anchor| anchor.records));
+        for _ in 0..time.as_millis() / COPY_INTERVAL.as_millis() {
+            if Some(copy.refresh()?) >= end {
+                return Ok(true);
+            }
+            std::thread::sleep(COPY_INTERVAL);
+        }
+        Ok(false)
+    }
+
+    /// Goes on showing what this process has shown through an `earlier` connection, so that no other host takes over without its
+    /// last blocks meanwhile.
+    pub fn continue_from(&self, earlier: &Self) {
+        let end = earlier.server.roster.own().copy.clone();
+        end.into_iter().for_each(|end| self.server.show_copy(end));
     }
 
     /// Copies the ledger in `place` to the server, with all proofs. If this was interrupted before, it
@@ -203,18 +310,12 @@ impl SharedLedger {
     /// # Errors
     /// The server did not answer, or this user may not use the stream of these messages.
     pub async fn incoming_events(&self) -> Result<IncomingEvents, ServerError> {
-        IncomingEvents::open(&self.server).await
+        IncomingEvents::open(self.server.clone()).await
     }
 
     /// Receives the requests whose answers go below `_INBOX` or one of `reply_prefixes`. Only the leader may call this.
-    ///
-    /// # Errors
-    /// The client has stopped.
-    pub async fn incoming_requests(
-        &self,
-        reply_prefixes: Vec<ReplyPrefix>,
-    ) -> Result<IncomingRequests, ServerError> {
-        IncomingRequests::open(&self.server, reply_prefixes).await
+    pub async fn incoming_requests(&self, reply_prefixes: Vec<ReplyPrefix>) -> IncomingRequests {
+        IncomingRequests::open(self.server.clone(), reply_prefixes).await
     }
 
     /// Publishes events for other programs. Returns the number of the record from which the leader must
@@ -222,7 +323,10 @@ impl SharedLedger {
     ///
     /// # Errors
     /// The server did not answer, or this user may not use the stream of these messages.
-    pub async fn outgoing_events(&self) -> Result<(OutgoingEvents, u64), ServerError> {
-        OutgoingEvents::open(self.server.clone()).await
+    pub async fn outgoing_events(
+        &self,
+        ledger: &dyn Ledger,
+    ) -> Result<(OutgoingEvents, u64), ServerError> {
+        OutgoingEvents::open(self.server.clone(), ledger).await
     }
 }

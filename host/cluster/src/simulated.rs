@@ -1,10 +1,18 @@
-//! A server in memory, for tests. It can lose messages, answers and its latest messages.
+//! A server in memory, for tests. It can lose requests and answers, and damage what it has stored.
+
+mod storage;
+
+pub use storage::{Damage, REPLICAS};
 
 use crate::archive::Anchor;
-use crate::follower::{self, ClusterError, CopyPlace, Follower, OpenedLedger};
+use crate::error::ClusterError;
+use crate::evidence::CopyEnd;
+use crate::follower::{self, Follower, OpenedLedger};
 use crate::identity::Term;
+use crate::place::CopyPlace;
 use crate::server::{
-    ErasingServer, HostInfo, LeaderState, LedgerServer, LogMessage, Presence, ServerError,
+    ErasingServer, HostInfo, LeaderState, LedgerServer, LogMessage, Presence, REPLICA_READS,
+    ServerError,
 };
 use crate::settings::UnfitStream;
 use crate::standby;
@@ -37,6 +45,11 @@ pub trait Connection: Send + Sync + Debug + 'static {
     fn is_cut_off(&self) -> bool {
         false
     }
+
+    /// The replica that answers the next read, and the number of messages by which it lags.
+    fn replica(&self) -> (usize, usize) {
+        (0, 0)
+    }
 }
 
 /// A connection that loses nothing.
@@ -58,6 +71,8 @@ pub(crate) struct Messages {
     parts: HashMap<(Digest, usize), LogMessage>,
     pub(crate) archive: HashMap<(Digest, usize), Bytes>,
     leaders: Vec<HostInfo>,
+    copies: Vec<(Arc<dyn Connection>, CopyEnd)>,
+    replicas: storage::Replicas,
 }
 
 /// A server in memory, as one host sees it.
@@ -97,7 +112,10 @@ impl SimulatedServer {
             process: 1,
         };
         let led = match Follower::open(&server, place)? {
-            OpenedLedger::Found(follower) => follower.take_over(&host)?,
+            OpenedLedger::Found(mut follower) => {
+                follower.search_everywhere()?;
+                follower.take_over(&host)?
+            }
             OpenedLedger::Missing { last } => standby::create(&server, place, &host, last)?,
         };
         led.ok_or_else(|| ServerError::new("this host cannot lead").into())
@@ -112,6 +130,32 @@ impl SimulatedServer {
         let server: Arc<dyn LedgerServer> = Arc::new(self.clone());
         let end = follower::update_copy(&server, place)?;
         Ok(end.map_or(0, |(_, records)| records))
+    }
+
+    /// Like [`Self::update_copy`], for a host that runs.
+    ///
+    /// # Errors
+    /// See [`ClusterError`].
+    pub fn stand_by(&self, place: &CopyPlace) -> Result<u64, ClusterError> {
+        let server: Arc<dyn LedgerServer> = Arc::new(self.clone());
+        let OpenedLedger::Found(mut follower) = Follower::open(&server, place)? else {
+            return Ok(0);
+        };
+        follower.search_everywhere()?;
+        follower.show();
+        let (loss, records) = (follower.loss(), follower.copy.records());
+        follower.store_position();
+        follower.copy.close()?;
+        loss.map_or(Ok(records), |loss| Err(loss.into()))
+    }
+
+    /// Sends the server the blocks of this copy that it lacks.
+    ///
+    /// # Errors
+    /// See [`ClusterError`].
+    pub fn upload(&self, place: &CopyPlace) -> Result<u64, ClusterError> {
+        let server: Arc<dyn LedgerServer> = Arc::new(self.clone());
+        Follower::upload(&server, place)
     }
 
     /// The server loses its last messages, for example in a power cut. At least one stays.
@@ -213,7 +257,7 @@ impl LedgerServer for SimulatedServer {
     fn append(&self, payload: &Bytes, last: u64) -> Result<u64, ServerError> {
         let fate = self.connection.fate();
         let mut messages = self.messages();
-        let end = messages.log.last().map_or(0, |last| last.sequence);
+        let end = messages.last().map_or(0, |last| last.sequence);
         if fate == Fate::Lost || end != last {
             return Err(ServerError::new("refused"));
         }
@@ -225,11 +269,15 @@ impl LedgerServer for SimulatedServer {
     }
 
     fn next(&self, after: u64) -> Result<Option<LogMessage>, ServerError> {
-        Ok(self.read(after, 1)?.pop())
+        let next = self
+            .messages()
+            .of_leader()
+            .find(|next| next.sequence > after);
+        Ok(next.filter(|_| !self.connection.is_cut_off()))
     }
 
     fn last(&self) -> Result<Option<LogMessage>, ServerError> {
-        let last = self.messages().log.last().cloned();
+        let last = self.messages().last();
         Ok(last.filter(|_| !self.connection.is_cut_off()))
     }
 
@@ -237,9 +285,46 @@ impl LedgerServer for SimulatedServer {
         if self.connection.is_cut_off() {
             return Ok(Vec::new());
         }
+        let (replica, lag) = self.connection.replica();
         let messages = self.messages();
-        let new = messages.log.iter().filter(|found| found.sequence > after);
-        Ok(new.take(max).cloned().collect())
+        let end = messages.end.saturating_sub(lag as u64);
+        let new = messages.of_replica(replica);
+        let new = new.filter(|found| found.sequence > after && found.sequence <= end);
+        Ok(new.take(max).collect())
+    }
+
+    fn replica_reads(&self) -> usize {
+        REPLICA_READS
+    }
+
+    fn is_on_all_replicas(&self, sequence: u64) -> Result<bool, ServerError> {
+        Ok(self.messages().is_on_all_replicas(sequence))
+    }
+
+    fn part_of_any_replica(
+        &self,
+        content: &Digest,
+        number: usize,
+    ) -> Result<Option<Bytes>, ServerError> {
+        let (replica, _) = self.connection.replica();
+        Ok(self.messages().part(replica, content, number))
+    }
+
+    fn show_copy(&self, end: CopyEnd) {
+        let copies = &mut self.messages().copies;
+        copies.retain(|(host, _)| !Arc::ptr_eq(host, &self.connection) && !host.is_cut_off());
+        copies.push((self.connection.clone(), end));
+    }
+
+    fn copies(&self, challenge: [u8; 16]) -> Result<Vec<Bytes>, ServerError> {
+        let messages = self.messages();
+        let running = messages
+            .copies
+            .iter()
+            .filter(|(host, _)| !host.is_cut_off());
+        Ok(running
+            .filter_map(|(_, end)| end.answer(&challenge))
+            .collect())
     }
 
     fn check_settings(&self) -> Result<(), UnfitStream> {
@@ -262,11 +347,8 @@ impl LedgerServer for SimulatedServer {
     }
 
     fn part(&self, content: &Digest, number: usize) -> Result<Option<Bytes>, ServerError> {
-        Ok(self
-            .messages()
-            .parts
-            .get(&(*content, number))
-            .map(|part| part.payload.clone()))
+        let messages = self.messages();
+        Ok(messages.part(messages.replicas.leader, content, number))
     }
 
     fn leader(&self, _: &Term, _: [u8; 16]) -> LeaderState {

@@ -3,10 +3,13 @@
 //! A host takes over if no host leads. A wrong decision costs only the change of the leader: the old
 //! leader notices it with its next block, which the server refuses.
 
-use crate::follower::{ClusterError, CopyPlace, Follower, OpenedLedger};
+use crate::error::ClusterError;
+use crate::evidence::Loss;
+use crate::follower::{Follower, OpenedLedger};
 use crate::identity::{Resignation, Term};
 use crate::join::{JoinSnapshot, Newcomer};
 use crate::log::LeaderLog;
+use crate::place::CopyPlace;
 use crate::server::{HostInfo, LeaderState, LedgerServer, Presence};
 use manes_format::ids::PublicKey;
 use manes_ledger::{
@@ -35,6 +38,8 @@ const LAST_RESORT: Duration = Duration::from_secs(2);
 const CLAIMED_MAX: Duration = Duration::from_secs(300);
 /// Time between two readings of the log while this host lacks the last blocks of a leader that has resigned.
 const CATCH_UP_EVERY: Duration = Duration::from_millis(10);
+/// Time between two searches for missing blocks by a host that does not take over.
+const SEARCH_EVERY: Duration = Duration::from_secs(3);
 /// Longest random time that is added, so that several hosts rarely try at the same moment.
 const RANDOM_MAX: Duration = Duration::from_millis(300);
 
@@ -50,6 +55,8 @@ pub struct StandbyStatus {
     pub key: PublicKey,
     /// True if this host's key may sign blocks, so that the host can take over.
     pub may_lead: bool,
+    /// Why its copy is not the whole ledger. It does not take over then.
+    pub loss: Option<Loss>,
 }
 
 /// Learns what a host does while it stands by. All functions are called on the thread that stands by.
@@ -84,6 +91,8 @@ pub trait StandbyObserver {
     fn is_last_resort(&self) -> bool {
         false
     }
+    /// This host is about to take over from a leader that is still connected, but does not answer.
+    fn replaces_silent_leader(&mut self) {}
     /// Another process has had the copy open for several seconds. Returns true to keep waiting.
     fn waits_for_copy(&mut self) -> bool {
         false
@@ -135,7 +144,14 @@ impl Watch {
         follower: &Follower,
         observer: &mut dyn StandbyObserver,
     ) -> Result<(), LedgerError> {
-        self.known.store(follower.last, Ordering::Relaxed);
+        let is_whole = follower.loss().is_none();
+        let known = if is_whole {
+            follower.last
+        } else {
+            follower.end_sequence
+        };
+        self.known.store(known, Ordering::Relaxed);
+        follower.show();
         observer.has_grown(&follower.copy);
         if self.term.update(&follower.copy)? {
             observer.has_term(&self.term);
@@ -239,7 +255,13 @@ pub(crate) fn create(
     last: u64,
 ) -> Result<Option<EmbeddedLedger>, ClusterError> {
     server.check_settings()?;
-    let log = Arc::new(LeaderLog::new(server.clone(), last, host));
+    if !server.copies([0; 16])?.is_empty() {
+        return match server.next(last)? {
+            Some(_) => Ok(None),
+            None => Err(ClusterError::Elsewhere),
+        };
+    }
+    let log = Arc::new(LeaderLog::new(server.clone(), last, host, place.keystore()));
     let created = LedgerCopy::create(
         &place.folder,
         &place.home,
@@ -283,7 +305,7 @@ impl Follower {
         self.copy.set_eraser(observer.eraser());
         watch.has_grown(&self, observer)?;
         let system = self.place.system.clone();
-        let mut vacancy = Vacancy::new(&system);
+        let (mut vacancy, mut searched) = (Vacancy::new(&system), Vacancy::new(&system));
         if watch.presence.is_none() {
             watch.presence = Some(self.server.announce(host, false, watch.known.clone())?);
         }
@@ -293,6 +315,7 @@ impl Follower {
             if self.read_blocks(watch, observer)? || matches!(answer, LeaderState::Leads(_)) {
                 vacancy = Vacancy::new(&system);
             }
+            let is_silent = answer == LeaderState::Silent;
             let is_last_resort = observer.is_last_resort();
             let lasts = |limit| vacancy.lasts(limit + LAST_RESORT * u32::from(is_last_resort));
             let (leader, is_vacant) = match answer {
@@ -304,24 +327,41 @@ impl Follower {
             };
             at_once = false;
             let may_lead = self.copy.may_lead()?;
-            if !(is_vacant && may_lead && observer.wants_to_lead()) {
-                observer.stands_by(&StandbyStatus {
-                    leader,
-                    key: self.copy.key(),
-                    may_lead,
-                });
-                if observer.has_given_up() {
-                    return Ok(None);
+            let is_ready = |own: &Self| may_lead && own.loss().is_none();
+            if is_vacant && is_ready(&self) && observer.wants_to_lead() {
+                self.search_everywhere()?;
+                if self.loss().is_none() {
+                    if is_silent {
+                        observer.replaces_silent_leader();
+                    }
+                    return self.take_over(host);
                 }
-                if watch.pause(&self.copy) && self.read_blocks(watch, observer)? {
-                    vacancy = Vacancy::new(&system);
-                }
-                let inherits = !is_last_resort && watch.inherited == Some(self.copy.records());
-                if !(inherits && may_lead && observer.wants_to_lead()) {
-                    continue;
+            } else if (is_vacant || self.loss().is_some()) && searched.lasts(SEARCH_EVERY) {
+                // Another host may be waiting for blocks that only this one can restore.
+                self.search_everywhere()?;
+                watch.has_grown(&self, observer)?;
+                searched = Vacancy::new(&system);
+            }
+            observer.stands_by(&StandbyStatus {
+                leader,
+                key: self.copy.key(),
+                may_lead,
+                loss: self.loss(),
+            });
+            if observer.has_given_up() {
+                return Ok(None);
+            }
+            if watch.pause(&self.copy) && self.read_blocks(watch, observer)? {
+                vacancy = Vacancy::new(&system);
+            }
+            // The last leader has signed where the ledger ends, so nobody needs to be asked.
+            let inherits = !is_last_resort && watch.inherited == Some(self.copy.records());
+            if inherits && is_ready(&self) && observer.wants_to_lead() {
+                self.synchronize()?;
+                if self.loss().is_none() {
+                    return self.take_over(host);
                 }
             }
-            return self.take_over(host);
         }
     }
 
@@ -377,14 +417,19 @@ impl Follower {
         Ok(self.copy.records() > before)
     }
 
-    /// Takes the lead. `None` if another host was faster.
-    pub(crate) fn take_over(
-        mut self,
-        host: &HostInfo,
-    ) -> Result<Option<EmbeddedLedger>, ClusterError> {
+    /// Takes the lead after the last message that was read. `None` if another host was faster.
+    pub(crate) fn take_over(self, host: &HostInfo) -> Result<Option<EmbeddedLedger>, ClusterError> {
         self.server.check_settings()?;
-        self.synchronize()?;
-        let log = Arc::new(LeaderLog::new(self.server.clone(), self.last, host));
+        if let Some(loss) = self.loss() {
+            return Err(loss.into());
+        }
+        let keystore = self.place.keystore();
+        let log = Arc::new(LeaderLog::new(
+            self.server.clone(),
+            self.last,
+            host,
+            keystore,
+        ));
         unless_another_leads(self.copy.lead(log.clone()), &log)
     }
 }

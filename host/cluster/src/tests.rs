@@ -2,8 +2,10 @@
 
 mod erasing;
 
-use crate::follower::{ClusterError, CopyPlace, Follower, OpenedLedger};
+use crate::error::ClusterError;
+use crate::follower::{Follower, OpenedLedger};
 use crate::message::PART_BYTES;
+use crate::place::CopyPlace;
 use crate::server::{HostInfo, LedgerServer, TRIES};
 use crate::simulated::{Connection, Fate, SimulatedServer};
 use crate::standby::{self, StandbyObserver, StandbyStatus};

@@ -117,16 +117,6 @@ impl LedgerCopy {
         NextBlock(self.writer.chain.verifier())
     }
 
-    /// Hash of the last block.
-    ///
-    /// # Errors
-    /// The copy is damaged, or the disk cannot be read.
-    pub fn last_block(&self) -> Result<Option<Digest>, LedgerError> {
-        let last = self.records().checked_sub(1);
-        let block = last.map(|last| self.block_of(last)).transpose()?.flatten();
-        Ok(block.map(|block| block.hash()))
-    }
-
     /// The artifacts that `block` names and that this copy does not have. Store them with
     /// [`LedgerCopy::put_artifact`] before the block is added.
     #[must_use]

@@ -10,5 +10,5 @@ mod spans;
 mod traces;
 
 pub use metrics::Metrics;
-pub use page::MetricsPage;
+pub use page::{MetricsPage, SharedState};
 pub use traces::{TraceError, TraceExporter};

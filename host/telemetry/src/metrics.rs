@@ -7,7 +7,7 @@ use crate::follow::RecordFollower;
 use manes_format::ids::{ActivationId, Digest};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};
-use manes_ledger::{Entry, Ledger};
+use manes_ledger::{Entry, Ledger, RecordQuery};
 use manes_policy::classifier::Effect;
 use manes_runtime::host::Host;
 use manes_runtime::query;
@@ -19,7 +19,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 /// Number of events and intents whose times are kept, to measure how long they waited.
 const TIMES_MAX: usize = 10_000;
@@ -115,6 +115,9 @@ struct Gauges {
     waiting: Family<WaitLabels, Gauge>,
     records: Gauge,
     stuck: Gauge,
+    dead: Gauge,
+    /// The number of records about dead letters when they were counted.
+    letter_records: AtomicUsize,
 }
 
 impl Metrics {
@@ -350,6 +353,8 @@ impl Gauges {
         registry.register("ledger_records", "Durable records of the ledger", records);
         let help = "1 if records cannot become durable, for example because the disk is full";
         registry.register("ledger_stuck", help, gauges.stuck.clone());
+        let help = "Dead letters that nobody has retried, requeued or dismissed";
+        registry.register("open_dead_letters", help, gauges.dead.clone());
         gauges
     }
 
@@ -393,6 +398,15 @@ impl Gauges {
         let ledger = host.ledger();
         self.records.set(number(*ledger.durable().borrow()));
         self.stuck.set(i64::from(ledger.is_stuck()));
+        if let Ok(records) = ledger
+            .positions(&RecordQuery::DeadLetters)
+            .map(|all| all.len())
+            && records != self.letter_records.load(Ordering::Relaxed)
+            && let Ok(count) = query::dead_count(ledger)
+        {
+            self.dead.set(number(count as u64));
+            self.letter_records.store(records, Ordering::Relaxed);
+        }
     }
 }
 

@@ -8,22 +8,90 @@ use manes_runtime::activation;
 use manes_system::os::resident_bytes;
 use parking_lot::Mutex;
 use prometheus_client::encoding::text;
-use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
 use std::sync::{Arc, Weak};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
+/// What a host knows of the ledger that it shares with others.
+#[derive(Debug)]
+pub struct SharedState {
+    pub partition: u32,
+    /// Each kind of problem, and whether the host has it.
+    pub problems: Vec<(&'static str, bool)>,
+    pub lag: u64,
+    /// Known only to the leader.
+    pub backlog: Option<u64>,
+}
+
+type SharedSource = Arc<dyn Fn() -> SharedState + Send + Sync>;
+
 /// The metrics of this process, whether it leads or stands by.
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 pub struct MetricsPage {
     of_leader: Arc<Mutex<Weak<Metrics>>>,
+    shared: Arc<Mutex<Option<SharedSource>>>,
+}
+
+impl std::fmt::Debug for MetricsPage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("MetricsPage").finish_non_exhaustive()
+    }
+}
+
+impl SharedState {
+    fn register(self, registry: &mut Registry) {
+        let problems = Family::<[(&str, &str); 1], Gauge>::default();
+        for (kind, is_present) in self.problems {
+            problems
+                .get_or_create(&[("kind", kind)])
+                .set(is_present.into());
+        }
+        let help = "1 while this host has a problem of this kind; `manes hosts` describes it";
+        registry.register("manes_problem", help, problems);
+        let partition = Family::<[(&str, u32); 1], Gauge>::default();
+        partition
+            .get_or_create(&[("partition", self.partition)])
+            .set(1);
+        registry.register(
+            "manes_partition_info",
+            "The partition of this host",
+            partition,
+        );
+        for (name, help, value) in [
+            (
+                "manes_standby_lag_messages",
+                "Messages of the log that the leader has and this host lacks",
+                Some(self.lag),
+            ),
+            (
+                "manes_incoming_messages",
+                "Messages on NATS that wait to become events",
+                self.backlog,
+            ),
+        ] {
+            if let Some(value) = value {
+                registry.register(
+                    name,
+                    help,
+                    ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX)),
+                );
+            }
+        }
+    }
 }
 
 impl MetricsPage {
     /// Also shows these metrics, for as long as they exist.
     pub fn show(&self, metrics: &Arc<Metrics>) {
         *self.of_leader.lock() = Arc::downgrade(metrics);
+    }
+
+    /// Also shows the state of a shared ledger, in the place of an earlier source.
+    pub fn show_shared(&self, source: impl Fn() -> SharedState + Send + Sync + 'static) {
+        *self.shared.lock() = Some(Arc::new(source));
     }
 
     /// Answers requests for `/metrics`.
@@ -57,6 +125,10 @@ impl MetricsPage {
                 help,
                 ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX)),
             );
+        }
+        let shared = self.shared.lock().clone();
+        if let Some(state) = shared {
+            state().register(&mut own);
         }
         // Writing into a String cannot fail.
         let mut page = String::new();

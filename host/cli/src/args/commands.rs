@@ -402,6 +402,9 @@ pub(crate) struct BackupArgs {
     /// A new or empty folder
     #[arg(value_name = "DIR")]
     pub(crate) folder: PathBuf,
+    /// Save this machine's copy of a shared ledger even if it may lack the latest records
+    #[arg(long)]
+    pub(crate) allow_stale: bool,
 }
 
 #[derive(Debug, Args)]

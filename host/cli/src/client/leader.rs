@@ -43,7 +43,8 @@ pub(super) async fn connect(shared: &SharedLedger) -> Result<Option<DuplexStream
                 // No host can take over before the servers have elected their leader.
                 let hosts = tokio::task::spawn_blocking(move || {
                     asked
-                        .has_all_servers()
+                        .absent_servers()
+                        .map(|absent| absent.is_empty())
                         .and_then(|has_all| Ok((has_all, asked.hosts()?)))
                 });
                 hosts.await.map_err(ServerError::new)?

@@ -6,11 +6,12 @@ mod incoming;
 mod message;
 mod order;
 mod partitions;
+mod refused;
 pub(crate) mod requests;
 
 use crate::cluster::cloud_events;
 use incoming::receive;
-use manes_cluster::{OutgoingEvents, ServerError, SharedLedger};
+use manes_cluster::{OutgoingEvents, Problem, ServerError, SharedLedger};
 use manes_engine::content::event::Event;
 use manes_format::record::RecordKind;
 use manes_ledger::Ledger;
@@ -20,26 +21,46 @@ use std::time::Duration;
 
 /// Delay before a failed operation is repeated.
 const RETRY: Duration = Duration::from_secs(1);
+/// The time without a failure after which a task counts as working again.
+const RECOVERED_AFTER: Duration = Duration::from_secs(8);
 /// Number of records that are read at a time.
 const WINDOW: usize = 256;
 
 /// Exchanges events in both directions.
 pub(crate) async fn exchange(shared: &SharedLedger, host: &Host) -> Infallible {
     let (never, _) = tokio::join!(
-        repeat("receive events from NATS", || receive(shared, host)),
-        repeat("publish events on NATS", || publish(shared, host)),
+        repeat(
+            shared,
+            Problem::Incoming,
+            "receive events from NATS",
+            || receive(shared, host)
+        ),
+        repeat(shared, Problem::Outgoing, "publish events on NATS", || {
+            publish(shared, host)
+        }),
     );
     never
 }
 
 /// Repeats a task that fails. Logs only the first of several equal errors.
 async fn repeat<F: Future<Output = Result<Infallible, ServerError>>>(
+    shared: &SharedLedger,
+    kind: Problem,
     what: &str,
     task: impl Fn() -> F,
 ) -> Infallible {
     let mut last = None;
     loop {
-        let Err(error) = task().await;
+        let recovering = async {
+            tokio::time::sleep(RECOVERED_AFTER).await;
+            shared.set_problem(kind, None);
+            std::future::pending().await
+        };
+        let Err(error) = tokio::select! {
+            failed = task() => failed,
+            never = recovering => never,
+        };
+        shared.set_problem(kind, Some(format!("cannot {what}: {error}")));
         if last.as_ref() != Some(&error) {
             tracing::warn!("cannot {what}: {error}; the host retries");
         }
@@ -50,8 +71,8 @@ async fn repeat<F: Future<Output = Result<Infallible, ServerError>>>(
 
 /// Publishes the events of the ledger, beginning with the first unpublished one.
 async fn publish(shared: &SharedLedger, host: &Host) -> Result<Infallible, ServerError> {
-    let (mut outgoing, mut next) = shared.outgoing_events().await?;
     let ledger = host.ledger();
+    let (mut outgoing, mut next) = shared.outgoing_events(&**ledger).await?;
     let mut durable = ledger.durable();
     loop {
         // The result contains a lock that the ledger's writer needs. It ends here, before the server has to

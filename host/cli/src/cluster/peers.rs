@@ -1,7 +1,9 @@
-//! The connections between the hosts of a shared ledger: one for attempts, and one for the front door.
+//! The connections between the hosts of a shared ledger: for attempts, for the front door, and for late outcomes.
 
+use super::outcomes;
 use crate::output::print_note;
 use manes_cluster::{HostIdentity, HostObstacles, PeerService, SharedLedger, Term};
+use manes_engine::journal::LateOutcomes;
 use manes_format::ids::PublicKey;
 use manes_runtime::host::{Host, OtherHosts};
 use manes_runtime::workers::{LeaderError, Worker, WorkerEnd};
@@ -36,6 +38,7 @@ pub(crate) struct ToLeader {
     pub(crate) terms: watch::Receiver<Term>,
     pub(crate) worker: Arc<Worker>,
     pub(crate) gateway: Gateway,
+    pub(crate) outcomes: LateOutcomes,
 }
 
 impl ToLeader {
@@ -47,6 +50,7 @@ impl ToLeader {
                 () = end_of(term, self.terms.clone()) => {}
                 never = self.run_attempts(term) => match never {},
                 never = self.pass_requests(term) => match never {},
+                never = outcomes::offer(&self.outcomes, || self.connect(PeerService::Outcomes, term)) => match never {},
             }
         }
     }
@@ -170,6 +174,15 @@ impl Standbys {
         let connected = watch::Sender::new(Vec::new());
         let mut listeners = JoinSet::new();
         listeners.spawn(shared.clone().offer_snapshots(ledger.clone(), own.clone()));
+        let (reports, leader) = (
+            shared
+                .listen_to_peers(PeerService::Outcomes, own.clone())
+                .await?,
+            host.clone(),
+        );
+        listeners.spawn(reports.serve(ledger.clone(), move |_, stream| async move {
+            outcomes::receive(&leader, stream).await
+        }));
         let workers = shared
             .listen_to_peers(PeerService::Work, own.clone())
             .await?;

@@ -3,13 +3,16 @@
 use crate::args::Global;
 use crate::exit::{ledger_failure, usage};
 use crate::output::print_note;
-use crate::{files, paths};
+use crate::progress::Progress;
+use crate::{context, files, paths};
 use manes_cluster::{
     ClusterError, ConnectError, CopyPlace, Credentials, HostInfo, SharedAddress, SharedLedger,
 };
 use manes_format::ids::LedgerId;
+use manes_ledger::LedgerReader;
 use manes_runtime::activation;
 use manes_system::System;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -17,6 +20,8 @@ use tokio::time::Instant;
 const SERVERS: &str = "servers";
 /// Time between two attempts to reach the server.
 const RETRY: Duration = Duration::from_secs(1);
+/// The time in which a running host has to bring its copy up to date for a backup.
+const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 /// Longest time for which a command waits while the servers elect their leader.
 pub(crate) const ELECTION_MAX: Duration = Duration::from_secs(30);
 
@@ -118,25 +123,115 @@ pub(crate) fn place(global: &Global) -> anyhow::Result<CopyPlace> {
 ///
 /// A running host keeps the copy up to date. The copy may then lack the latest records for a moment.
 pub(crate) fn update_copy(global: &Global) -> anyhow::Result<Option<(LedgerId, u64)>> {
-    let of = global
-        .partition
-        .map(|number| format!(" of partition {number}"))
-        .unwrap_or_default();
-    let shared = match try_connect(global, false)? {
-        None => return Ok(None),
-        Some(Err(error)) if error.is_temporary() && paths::ledger(global).exists() => {
-            print_note!("{error}; this command uses the copy{of} on this machine");
-            return Ok(None);
-        }
-        Some(Err(ConnectError::Unready { .. })) if let Some(shared) = connect(global)? => shared,
-        Some(shared) => shared?,
-    };
-    match shared.update_copy(&place(global)?) {
-        Err(error @ ClusterError::Server(_)) if paths::ledger(global).exists() => {
-            print_note!("{error}; this command uses the copy{of} on this machine");
+    match try_update(global)? {
+        Ok(end) => Ok(end),
+        Err(error) => {
+            let of = global
+                .partition
+                .map(|number| format!(" of partition {number}"));
+            print_note!(
+                "{error}; this command uses the copy{} on this machine",
+                of.unwrap_or_default()
+            );
             Ok(None)
         }
-        updated => updated.map_err(|error| failure(global, error)),
+    }
+}
+
+/// Like [`update_copy`]. The inner error says why only the copy on this machine is available.
+fn try_update(global: &Global) -> anyhow::Result<anyhow::Result<Option<(LedgerId, u64)>>> {
+    let has_copy = || paths::ledger(global).exists();
+    let connected = match try_connect(global, false)? {
+        None => return Ok(Ok(None)),
+        Some(Err(error)) if error.is_temporary() && has_copy() => Err(error.into()),
+        Some(Err(ConnectError::Unready { .. })) if let Some(shared) = connect(global)? => {
+            Ok(shared)
+        }
+        Some(shared) => Ok(shared?),
+    };
+    let place = place(global)?;
+    let updated = match connected.map(|shared| shared.update_copy(&place)) {
+        Ok(Err(error @ ClusterError::Server(_))) if has_copy() => Err(error.into()),
+        // The evidence is in its file.
+        Ok(Err(ClusterError::Loss(_))) => Ok(None),
+        Ok(updated) => Ok(updated.map_err(|error| failure(global, error))?),
+        Err(error) => Err(error),
+    };
+    match place.loss()? {
+        Some(loss) if !global.accepts_loss => Err(failure(global, loss.into())),
+        Some(loss) => Ok(Err(loss.into())),
+        None => Ok(updated),
+    }
+}
+
+/// Brings this machine's copy up to date. Returns why it may still lack confirmed records.
+pub(crate) fn staleness(global: &Global) -> anyhow::Result<Option<String>> {
+    match try_update(global)? {
+        Err(why) => Ok(Some(why.to_string())),
+        Ok(_) if !paths::ledger(global).exists() => Ok(None),
+        Ok(_) => {
+            let Some(shared) = connect(global)? else {
+                return Ok(None);
+            };
+            Ok(
+                match shared
+                    .await_copy(&context::open_reader(&paths::ledger(global))?, CATCH_UP_MAX)
+                {
+                    Ok(true) => None,
+                    Ok(false) => Some(
+                        "the host on this machine has not caught up with the server".to_owned(),
+                    ),
+                    Err(error) => Some(error.to_string()),
+                },
+            )
+        }
+    }
+}
+
+/// The servers of these ledgers that do not follow their leaders, and so miss an erasure.
+pub(crate) fn absent_servers(parts: &[Global]) -> anyhow::Result<BTreeSet<String>> {
+    let mut names = BTreeSet::new();
+    for part in parts {
+        let end = Instant::now() + ELECTION_MAX;
+        while let Some(shared) = connect(part)? {
+            match shared.absent_servers() {
+                Ok(absent) => {
+                    names.extend(absent);
+                    break;
+                }
+                Err(error) if Instant::now() > end => return Err(error.into()),
+                Err(_) => {}
+            }
+        }
+    }
+    Ok(names)
+}
+
+/// Tells the user which servers have missed an erasure.
+pub(crate) fn warn_of_absent(servers: &BTreeSet<String>) {
+    for name in servers {
+        let name = crate::render::plain(name);
+        print_note!(
+            "the NATS server {name} was away, and may keep the erased content on its disk; restart it with an empty store"
+        );
+    }
+}
+
+/// Compares this machine's copy with everything that the server stores. Does nothing for a ledger in a folder, and leaves it to
+/// [`update_copy`] to report a server that does not answer.
+pub(crate) fn audit(global: &Global, copy: &LedgerReader) -> anyhow::Result<()> {
+    let Some(Ok(shared)) = try_connect(global, false)? else {
+        return Ok(());
+    };
+    let _progress = Progress::begin("comparing the copy with the server");
+    match shared.audit(copy) {
+        Ok(None) => Ok(()),
+        Ok(Some(loss)) => Err(failure(global, loss.into())),
+        Err(error @ ClusterError::Server(_)) => {
+            print_note!("{error}; the copy was not compared with the server");
+            Ok(())
+        }
+        Err(error) => Err(failure(global, error)),
     }
 }
 
@@ -151,6 +246,7 @@ pub(crate) fn this_host() -> HostInfo {
 pub(crate) fn failure(global: &Global, error: ClusterError) -> anyhow::Error {
     match error {
         ClusterError::Open(error) => ledger_failure(&paths::ledger(global), error),
+        ClusterError::Loss(loss) => loss.into(),
         error => error.into(),
     }
 }

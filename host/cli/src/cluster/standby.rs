@@ -7,8 +7,10 @@ use crate::output::print_note;
 use crate::{paths, private};
 use anyhow::Context as _;
 use manes_cluster::{
-    ClusterError, HostObstacles, JoinSnapshot, SharedLedger, StandbyObserver, StandbyStatus, Term,
+    ClusterError, HostObstacles, JoinSnapshot, Loss, Problem, SharedLedger, StandbyObserver,
+    StandbyStatus, Term,
 };
+use manes_engine::journal::LateOutcomes;
 use manes_format::ids::PublicKey;
 use manes_ledger::records::Records;
 use manes_ledger::{DatabaseEraser, EmbeddedLedger, LedgerCopy};
@@ -35,12 +37,13 @@ pub(crate) struct StandbyRole {
     /// True when the process is about to stop.
     pub(crate) leaving: watch::Receiver<bool>,
     pub(crate) history: Arc<StandbyHistory>,
+    pub(crate) outcomes: LateOutcomes,
 }
 
 /// The reason why a single command does not wait for the lead.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct CannotLead(&'static str);
+pub(crate) struct CannotLead(String);
 
 /// The state that a process keeps between the starts of its host, for example after a failure of the server.
 #[derive(Default)]
@@ -49,6 +52,8 @@ pub(crate) struct StandbyHistory {
     has_seen_leader: AtomicBool,
     /// True after this process has had the copy open.
     has_used_copy: AtomicBool,
+    /// True if the leader that this process is replacing may only be paused.
+    pub(crate) replaces_silent: AtomicBool,
 }
 
 impl StandbyHistory {
@@ -90,7 +95,10 @@ pub(crate) async fn lead(
     let terms = watch::Sender::new(Term::default());
     let mut connections = JoinSet::new();
     if let Some(StandbyRole {
-        worker, gateway, ..
+        worker,
+        gateway,
+        outcomes,
+        ..
     }) = role.clone()
     {
         let to_leader = ToLeader {
@@ -99,6 +107,7 @@ pub(crate) async fn lead(
             terms: terms.subscribe(),
             worker,
             gateway,
+            outcomes,
         };
         connections.spawn(to_leader.run());
     }
@@ -112,6 +121,7 @@ pub(crate) async fn lead(
             obstacle: Some(obstacle),
             address: address.unwrap_or_default(),
             history,
+            shared: Some(server.clone()),
             ..StandbyNotes::default()
         };
         let ledger = server.lead(&place, &host, &mut notes)?;
@@ -126,6 +136,9 @@ pub(crate) async fn lead(
     // The worker keeps its attempts, and offers them to the host of this process.
     connections.shutdown().await;
     shared.report(HostObstacles::default());
+    for kind in [Problem::MissingRecords, Problem::Fork, Problem::Server] {
+        shared.set_problem(kind, None);
+    }
     let led = led
         .context("the standby failed")?
         .map_err(|error| failure(global, error))?;
@@ -136,11 +149,12 @@ pub(crate) async fn lead(
 /// Prints what a standby does, once for each change, and keeps its worker up to date.
 #[derive(Default)]
 struct StandbyNotes {
+    shared: Option<SharedLedger>,
     worker: Option<Arc<Worker>>,
     leaving: Option<watch::Receiver<bool>>,
     terms: watch::Sender<Term>,
     /// Reports why this process cannot lead at the moment. A single command then ends.
-    obstacle: Option<oneshot::Sender<&'static str>>,
+    obstacle: Option<oneshot::Sender<String>>,
     /// The address of the ledger.
     address: String,
     last: Option<StandbyStatus>,
@@ -159,6 +173,12 @@ struct StandbyNotes {
 }
 
 impl StandbyNotes {
+    fn set_problem(&self, kind: Problem, why: Option<String>) {
+        self.shared
+            .as_ref()
+            .map(|shared| shared.set_problem(kind, why));
+    }
+
     fn ask_for_enrolment(&self, key: &PublicKey) {
         print_note!(
             "this host cannot take over yet, because its key is not enrolled. Where the ledger was \
@@ -175,10 +195,10 @@ impl StandbyNotes {
         }
     }
 
-    fn report(&mut self, obstacle: &'static str) {
+    fn report(&mut self, obstacle: &str) {
         if let Some(report) = self.obstacle.take() {
             // `manes up` does not wait for this.
-            let _ = report.send(obstacle);
+            let _ = report.send(obstacle.to_owned());
         }
     }
 }
@@ -190,7 +210,13 @@ impl StandbyObserver for StandbyNotes {
             (None, false) => Some("no host leads this ledger, and this machine may not lead it"),
             (None, true) => None,
         };
-        if let Some(obstacle) = obstacle {
+        let loss = status.loss.map(|loss| loss.to_string());
+        let is_fork = matches!(status.loss, Some(Loss::Fork { .. }));
+        self.set_problem(Problem::Fork, loss.clone().filter(|_| is_fork));
+        self.set_problem(Problem::MissingRecords, loss.clone().filter(|_| !is_fork));
+        self.set_problem(Problem::Server, None);
+        self.history.replaces_silent.store(false, Ordering::Relaxed);
+        if let Some(obstacle) = loss.as_deref().or(obstacle) {
             self.report(obstacle);
         }
         if self.cut_off_since.take().is_some() {
@@ -203,8 +229,14 @@ impl StandbyObserver for StandbyNotes {
             leader,
             key,
             may_lead,
+            ..
         } = status;
         let last = self.last.replace(status.clone());
+        match (loss, last.as_ref().and_then(|last| last.loss)) {
+            (Some(loss), None) => tracing::error!("this host does not take over, because {loss}"),
+            (None, Some(_)) => print_note!("this host's copy has the missing records now"),
+            _ => {}
+        }
         if leader.is_some() {
             self.history.note_leader();
         }
@@ -223,6 +255,7 @@ impl StandbyObserver for StandbyNotes {
     }
 
     fn is_cut_off(&mut self, error: &ClusterError) {
+        self.set_problem(Problem::Server, Some(error.to_string()));
         match self.cut_off_since {
             None => {
                 self.cut_off_since = Some(Instant::now());
@@ -268,6 +301,10 @@ impl StandbyObserver for StandbyNotes {
         self.history.note_leader();
         self.read_deployments(snapshot.deployments);
         self.has_term(&snapshot.term);
+    }
+
+    fn replaces_silent_leader(&mut self) {
+        self.history.replaces_silent.store(true, Ordering::Relaxed);
     }
 
     fn is_last_resort(&self) -> bool {
@@ -341,6 +378,7 @@ mod tests {
                 leader,
                 key: PublicKey([7; 32]),
                 may_lead: true,
+                loss: None,
             });
             assert_eq!(history.has_seen_leader(), has_seen_leader);
         }

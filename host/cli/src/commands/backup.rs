@@ -15,6 +15,10 @@ use std::path::{Path, PathBuf};
 
 /// Copies the ledger, or each partition, even while hosts are writing.
 pub(crate) async fn backup(global: &Global, args: &BackupArgs) -> anyhow::Result<CommandExit> {
+    let global = &Global {
+        accepts_loss: args.allow_stale,
+        ..global.clone()
+    };
     let parts = service::parts(global)?;
     let copied = match parts.len() {
         1 => save(global, &args.folder).await?,
@@ -78,11 +82,18 @@ async fn save_service(parts: &[Global], target: &Path) -> anyhow::Result<Backup>
 
 /// Copies one ledger, and audits the copy.
 async fn save(global: &Global, target: &Path) -> anyhow::Result<Backup> {
+    if let Some(why) = shared::staleness(global)? {
+        if !global.accepts_loss {
+            anyhow::bail!(
+                "no backup was made, because this machine's copy may lack the latest records: {why}. `manes backup --allow-stale` saves it as it is"
+            );
+        }
+        print_note!("this backup may lack the latest records: {why}");
+    }
     partitions::fetch_checkpoint(global).await?;
-    shared::update_copy(global)?;
     let folder = paths::ledger(global);
     check_outside(global, target)?;
-    if global.partition.is_some() {
+    if folder.exists() {
         super::verify::check_signed(global)?;
     }
     let _progress = Progress::begin("copying and verifying");

@@ -3,12 +3,15 @@
 use super::partitions;
 use crate::args::{CompactArgs, Global};
 use crate::client::HostClient;
+use crate::cluster::shared;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{render, service};
+use anyhow::Context as _;
 use manes_api::{CompactRequest, CompactionStep};
 use manes_system::System;
+use std::collections::BTreeSet;
 
 /// Erases through the running host, else directly in the ledger. This needs no agent.
 pub(crate) async fn compact(global: &Global, args: &CompactArgs) -> anyhow::Result<CommandExit> {
@@ -31,6 +34,7 @@ pub(crate) async fn compact(global: &Global, args: &CompactArgs) -> anyhow::Resu
     if parts.len() > 1 {
         partitions::check_whole(&parts)?;
     }
+    let mut absent = shared::absent_servers(&parts).unwrap_or_default();
     let mut hosts = Vec::new();
     for part in &parts {
         if part.partition.is_some() && HostClient::find(part).await?.is_none() {
@@ -56,7 +60,14 @@ pub(crate) async fn compact(global: &Global, args: &CompactArgs) -> anyhow::Resu
     }
     partitions::erase_in_copies(&parts)?;
     drop(progress);
-    print(global, args, &total);
+    match total.bodies > 0 && !dry_run {
+        true => absent.extend(shared::absent_servers(&parts).context(
+            "the content is erased, but it is not known whether all servers have seen that",
+        )?),
+        false => absent.clear(),
+    }
+    print(global, args, &total, &absent);
+    shared::warn_of_absent(&absent);
     Ok(CommandExit::Done)
 }
 
@@ -69,12 +80,12 @@ fn contents(total: &CompactionStep) -> String {
     )
 }
 
-fn print(global: &Global, args: &CompactArgs, total: &CompactionStep) {
+fn print(global: &Global, args: &CompactArgs, total: &CompactionStep, absent: &BTreeSet<String>) {
     let CompactionStep { bodies, bytes, .. } = *total;
     if global.json {
         print_line!(
             "{}",
-            serde_json::json!({ "bodies": bodies, "bytes": bytes, "dry_run": args.dry_run })
+            serde_json::json!({ "bodies": bodies, "bytes": bytes, "dry_run": args.dry_run, "absent_servers": absent })
         );
         return;
     }

@@ -187,6 +187,9 @@ fn move_folder(
     keystore.store_folder(&id, &to.canonicalize()?)?;
     drop(lock);
     let place = shared::place(target)?;
+    if !has_moved {
+        place.accept_loss()?;
+    }
     let records = match server.upload(&place) {
         Ok(records) => records,
         Err(error) => {

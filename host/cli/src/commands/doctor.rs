@@ -2,6 +2,7 @@
 
 use crate::args::Global;
 use crate::client::{Changing, HostClient};
+use crate::cluster::shared;
 use crate::daily_verification::LastAudit;
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
@@ -10,6 +11,7 @@ use manes_build::sources::{self, BuildTarget};
 use manes_build::toolchain::{Toolchain, ToolchainError};
 use manes_ledger::{LedgerReader, OpenError};
 use manes_process::{BUBBLEWRAP_CURE, Method};
+use manes_runtime::query;
 use std::time::Duration;
 
 const RULES: &str = "rules";
@@ -61,7 +63,10 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
     let mut findings = vec![home(), manifest(global)];
     // The check of the host reports a server that does not answer.
     for part in service::parts(global).unwrap_or_else(|_| vec![global.clone()]) {
-        for mut check in [ledger(&part), host(&part).await] {
+        for mut check in [ledger(&part), host(&part).await]
+            .into_iter()
+            .chain(shared_ledger(&part))
+        {
             if let Some(number) = part.partition {
                 check.found = format!("partition {number}: {}", check.found);
             }
@@ -314,6 +319,17 @@ fn ledger(global: &Global) -> DoctorCheck {
                 let found = format!("{}: bodies of records are missing", folder.display());
                 return DoctorCheck::bad(what, found, "run `manes verify` for details");
             }
+            if matches!(query::unfinished_forgetting(&reader), Ok(Some(_))) {
+                let found = format!(
+                    "{}: the erasure of a user is not finished",
+                    folder.display()
+                );
+                return DoctorCheck::bad(
+                    what,
+                    found,
+                    "a running host finishes it; its log gives the reason of a failure",
+                );
+            }
             let verified = LastAudit::last(&reader.id());
             if let Some(last) = verified.as_ref().filter(|last| !last.good) {
                 let found = format!("{}: {}", folder.display(), last.said);
@@ -340,6 +356,37 @@ fn ledger(global: &Global) -> DoctorCheck {
         ),
         Err(error) => DoctorCheck::bad(what, error.to_string(), "run `manes verify` for details"),
     }
+}
+
+/// What the server lacks, and the problems of all hosts.
+fn shared_ledger(global: &Global) -> Vec<DoctorCheck> {
+    let what = "shared ledger";
+    // The check of the host reports a server that does not answer.
+    let Ok(Some(server)) = shared::connect(global) else {
+        return Vec::new();
+    };
+    let audited = context::reader(global).and_then(|copy| shared::audit(global, &copy));
+    let mut checks = vec![match audited {
+        Ok(()) => DoctorCheck::good(
+            what,
+            "the server has all records of this machine's copy".to_owned(),
+        ),
+        Err(error) => DoctorCheck::bad(
+            what,
+            error.to_string(),
+            "follow the instructions in this message",
+        ),
+    }];
+    for status in server.hosts().unwrap_or_default() {
+        checks.extend(status.problems.values().map(|problem| {
+            DoctorCheck::bad(
+                what,
+                format!("the host on {}: {problem}", status.host),
+                "see \"Alerts\" in docs/monitoring.md",
+            )
+        }));
+    }
+    checks
 }
 
 async fn host(global: &Global) -> DoctorCheck {

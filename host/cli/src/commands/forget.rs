@@ -4,11 +4,13 @@ use super::fork::ask_to_continue;
 use super::partitions;
 use crate::args::{ForgetArgs, Global};
 use crate::client::{HostClient, HostGone};
+use crate::cluster::shared;
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::render::{self, count};
 use crate::service;
+use anyhow::Context as _;
 use manes_api::{ForgetReply, ForgetRequest};
 
 /// Shows what the ledger has about a user, asks, and erases it.
@@ -30,6 +32,8 @@ pub(crate) async fn forget(global: &Global, args: ForgetArgs) -> anyhow::Result<
             manes_partitions::home_of(Some(user), parts.len().try_into()?)
         );
     }
+    let mut absent =
+        shared::absent_servers(if args.dry_run { &[] } else { &parts }).unwrap_or_default();
     let mut reply = request(global, user, args.dry_run || !args.yes).await?;
     if reply.known && !args.dry_run && !args.yes {
         print_note!("this erases {user:?} for good:\n{}", contents(&reply));
@@ -38,7 +42,19 @@ pub(crate) async fn forget(global: &Global, args: ForgetArgs) -> anyhow::Result<
     }
     partitions::erase_in_copies(if args.dry_run { &[] } else { &parts })?;
     match reply.record {
-        _ if global.json => print_line!("{}", serde_json::to_string(&reply)?),
+        Some(_) => absent.extend(shared::absent_servers(&parts).context(
+            "the user is erased, but it is not known whether all servers have seen that",
+        )?),
+        None => absent.clear(),
+    }
+    match reply.record {
+        _ if global.json => {
+            let mut shape = serde_json::to_value(&reply)?;
+            shape.as_object_mut().map(|fields| {
+                fields.insert("absent_servers".to_owned(), serde_json::json!(absent))
+            });
+            print_line!("{shape}");
+        }
         _ if !reply.known => print_line!("nothing to erase: the ledger has no user {user:?}"),
         None => print_line!("would erase {user:?}:\n{}", contents(&reply)),
         Some(record) => {
@@ -48,6 +64,7 @@ pub(crate) async fn forget(global: &Global, args: ForgetArgs) -> anyhow::Result<
             );
         }
     }
+    shared::warn_of_absent(&absent);
     Ok(CommandExit::Done)
 }
 

@@ -5,7 +5,7 @@ use crate::cluster::shared;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::{paths, render, service};
-use manes_cluster::{HostStatus, SharedLedger};
+use manes_cluster::{HostStatus, Problem, SharedLedger};
 use serde_json::{Value, json};
 
 /// Lists the hosts that answer.
@@ -46,6 +46,11 @@ pub(crate) fn hosts(global: &Global) -> anyhow::Result<CommandExit> {
             _ => print(partition, &hosts, newest),
         }
     }
+    for part in &parts {
+        if let Some(loss) = shared::place(part)?.loss()? {
+            print_note!("{}", render::error(&service::placed(part, loss.into())));
+        }
+    }
     if global.json {
         print_line!("{}", Value::Array(all));
     }
@@ -58,6 +63,12 @@ fn connect(part: &Global) -> anyhow::Result<SharedLedger> {
     })
 }
 
+fn is_incomplete(status: &HostStatus) -> bool {
+    [Problem::MissingRecords, Problem::Fork]
+        .iter()
+        .any(|kind| status.problems.contains_key(kind.name()))
+}
+
 fn to_json(partition: Option<u32>, status: &HostStatus, newest: u64) -> Value {
     json!({
         "partition": partition.unwrap_or(0),
@@ -67,7 +78,8 @@ fn to_json(partition: Option<u32>, status: &HostStatus, newest: u64) -> Value {
         "attempts": status.attempts,
         "behind": newest - status.last,
         "obstacle": status.obstacles.all,
-        "cannot_lead": !status.leads && status.obstacles.cannot_lead,
+        "cannot_lead": !status.leads && (status.obstacles.cannot_lead || is_incomplete(status)),
+        "problems": status.problems.iter().map(|(kind, message)| json!({ "kind": kind, "message": message })).collect::<Vec<_>>(),
         "refusals": status.obstacles.agents.iter().map(|(agent, reason)| json!({ "agent": agent, "reason": reason })).collect::<Vec<_>>(),
     })
 }
@@ -78,12 +90,16 @@ fn print(partition: Option<u32>, hosts: &[HostStatus], newest: u64) {
         .unwrap_or_default();
     let style = render::Style::stdout();
     let rows = hosts.iter().map(|status| {
-        let role = match (status.leads, status.obstacles.cannot_lead) {
+        let role = match (
+            status.leads,
+            status.obstacles.cannot_lead || is_incomplete(status),
+        ) {
             (true, _) => "leads",
             (false, true) => "stands by, but cannot lead",
             (false, false) => "stands by",
         };
         let behind = match newest - status.last {
+            _ if is_incomplete(status) => "incomplete".to_owned(),
             0 => "up to date".to_owned(),
             blocks => format!("{} behind", render::count(blocks, "block")),
         };
@@ -96,6 +112,9 @@ fn print(partition: Option<u32>, hosts: &[HostStatus], newest: u64) {
     }
     for (status, line) in hosts.iter().zip(render::table("  ", [0, 0, 0], rows)) {
         print_line!("{place}{line}");
+        for problem in status.problems.values() {
+            print_line!("  problem: {}", render::plain(problem));
+        }
         if let Some(reason) = &status.obstacles.all {
             print_line!("  runs no agents: {}", render::plain(reason));
         }

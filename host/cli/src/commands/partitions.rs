@@ -102,14 +102,15 @@ pub(super) fn erase_in_copies(parts: &[Global]) -> anyhow::Result<()> {
     })
 }
 
-/// Stores a checkpoint of a partition's leader in the copy, if this machine may sign none. Few machines are enrolled in all partitions.
+/// Stores a checkpoint of the leader in the copy of a shared ledger, if this machine may sign none.
 pub(super) async fn fetch_checkpoint(part: &Global) -> anyhow::Result<()> {
-    let Some(number) = part.partition else {
-        return Ok(());
-    };
-    if service::count(part)? == 1 {
+    if paths::shared_ledger(part)?.is_none() {
         return Ok(());
     }
+    let name = part.partition.map_or_else(
+        || "the ledger".to_owned(),
+        |number| format!("partition {number}"),
+    );
     let keystore = Keystore::new(&paths::home()?, Arc::new(RealDisk));
     let reader = context::reader(part)?;
     let own = keystore.host(&reader.id())?.as_ref().map(keys::public);
@@ -117,7 +118,7 @@ pub(super) async fn fetch_checkpoint(part: &Global) -> anyhow::Result<()> {
         return Ok(());
     }
     let Ok(Some((leader, _))) = HostClient::find(part).await else {
-        print_note!("partition {number} has no leader that could sign a new checkpoint");
+        print_note!("{name} has no leader that could sign a new checkpoint");
         return Ok(());
     };
     let note = leader.checkpoint().await?.checkpoint;
@@ -139,9 +140,9 @@ pub(super) async fn fetch_checkpoint(part: &Global) -> anyhow::Result<()> {
         )
         .map_err(|failure| failure.source)
         .context("cannot store the checkpoint")?,
-        None => print_note!(
-            "another process writes the copy of partition {number}, so it gets no new checkpoint"
-        ),
+        None => {
+            print_note!("another process writes the copy of {name}, so it gets no new checkpoint")
+        }
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ mod process;
 
 use crate::args::{Global, UpArgs};
 use crate::client::HostClient;
-use crate::cluster::shared;
+use crate::cluster::{health, shared};
 use crate::exit::{CommandExit, coded};
 use crate::output::print_note;
 use crate::watch::StartingFiles;
@@ -66,7 +66,16 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
         // The server can fail again right after it has answered.
         let is_away = |error| !is_first && shared::is_temporary(error);
         if !connected.as_ref().is_err_and(is_away) {
-            process.parts.shared = connected?;
+            let earlier = std::mem::replace(&mut process.parts.shared, connected?);
+            if let Some((shared, earlier)) = process.parts.shared.as_ref().zip(earlier) {
+                shared.continue_from(&earlier);
+            }
+            if let Some((shared, (page, _))) =
+                process.parts.shared.clone().zip(process.metrics.as_ref())
+            {
+                let partition = global.partition.unwrap_or(0);
+                page.show_shared(move || health::metrics(&shared, partition));
+            }
             let starting = start(global, &mut process, &mut signals);
             match Box::pin(starting).await {
                 Ok(None) => break,

@@ -7,8 +7,10 @@ use crate::exit::{self, CommandExit, coded, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{context, daily_verification, paths, render, service};
+use manes_cluster::Loss;
 use manes_format::checkpoint;
 use manes_format::ids::LedgerId;
+use manes_runtime::query;
 use manes_runtime::router::{OpenEvents, RouterSnapshot};
 use manes_server::verification;
 use manes_verify::flow;
@@ -44,7 +46,9 @@ pub(crate) async fn verify(global: &Global, args: &VerifyArgs) -> anyhow::Result
         if parts.len() > 1 {
             return Ok(verify_service(global, args, &parts).await);
         }
-        partitions::fetch_checkpoint(global).await?;
+        if let Err(error) = partitions::fetch_checkpoint(global).await {
+            return lacks_records(global, error, |report| print_line!("{report}"));
+        }
         return verify_ledger(global, args, ledger, held, |report| print_line!("{report}"));
     };
     let tier = if held.is_empty() {
@@ -130,8 +134,8 @@ pub(super) fn check_signed(global: &Global) -> anyhow::Result<()> {
     }
     Err(coded(
         CommandExit::Unverified,
-        "this machine has signed no checkpoint of its copy, because its key is not enrolled. Run this \
-         command on a machine whose key is enrolled, or enrol this one: `manes up` prints how",
+        "this machine has signed no checkpoint of its copy, because its key is not enrolled. Start a host \
+         that can lead, run this command on a machine whose key is enrolled, or enrol this one: `manes up` prints how",
     ))
 }
 
@@ -143,7 +147,9 @@ fn verify_ledger(
     mut held: Vec<Vec<u8>>,
     put_json: impl FnOnce(Value),
 ) -> anyhow::Result<CommandExit> {
-    shared::update_copy(global)?;
+    if let Err(error) = shared::update_copy(global) {
+        return lacks_records(global, error, put_json);
+    }
     let folder = paths::ledger(global);
     // Any existing folder is audited. The audit reports if it is not a ledger.
     if !folder.try_exists().unwrap_or(true) {
@@ -190,7 +196,14 @@ fn verify_ledger(
     };
     match audited(held) {
         Ok(report) => {
-            let open = RouterSnapshot::read(&context::open_reader(&shown)?)?.open_events();
+            let copy = context::open_reader(&shown)?;
+            if let Err(error) = shared::audit(global, &copy) {
+                return lacks_records(global, error, put_json);
+            }
+            if query::unfinished_forgetting(&copy)?.is_some() {
+                print_note!("the erasure of a user is not finished; a running host finishes it");
+            }
+            let open = RouterSnapshot::read(&copy)?.open_events();
             return Ok(print(global, args, kept, &report, open, put_json));
         }
         Err(finding) => {
@@ -216,6 +229,28 @@ fn verify_ledger(
                 _ => print_note!("not verified: {finding}"),
             }
         }
+    }
+    Ok(CommandExit::Unverified)
+}
+
+/// Reports a gap or a fork of a shared ledger as a finding. Passes all other errors on.
+fn lacks_records(
+    global: &Global,
+    error: anyhow::Error,
+    put_json: impl FnOnce(Value),
+) -> anyhow::Result<CommandExit> {
+    let Some(loss) = error.downcast_ref::<Loss>() else {
+        return Err(error);
+    };
+    let (code, record) = match *loss {
+        Loss::Fork { record } => ("fork", Some(record)),
+        Loss::Gap { record, .. } | Loss::LogGap { record } => ("gap", Some(record)),
+        Loss::Archive => ("gap", None),
+    };
+    print_note!("not verified: {loss}");
+    if global.json {
+        let finding = json!({ "code": code, "file": null, "offset": null, "block": null, "record": record, "message": loss.to_string() });
+        put_json(json!({ "verified": false, "finding": finding }));
     }
     Ok(CommandExit::Unverified)
 }

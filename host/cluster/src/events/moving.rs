@@ -1,6 +1,6 @@
 //! Stores an incoming message for another partition.
 
-use super::{IncomingEvent, failed, open_queue};
+use super::{HEADERS_BYTES, IncomingEvent, failed, open_queue};
 use crate::address::partition_name;
 use crate::nats::NatsServer;
 use crate::server::ServerError;
@@ -17,6 +17,10 @@ impl NatsServer {
         event: &IncomingEvent,
         number: u32,
     ) -> Result<bool, ServerError> {
+        let bytes = event.message.length - event.message.subject.len().min(event.message.length);
+        if bytes + event.id.len() + HEADERS_BYTES / 8 > self.max_payload() {
+            return Ok(false);
+        }
         let name = partition_name(self.name(), number);
         let headers = event.message.headers.iter().flat_map(HeaderMap::iter);
         // The server's own headers are orders for the first stream.

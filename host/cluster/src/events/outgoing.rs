@@ -3,20 +3,24 @@
 //! An operator can turn batches on. Each message then names the sequence number that it must follow. If one is lost or refused, the server refuses the rest of its batch.
 //! So the last message of the stream always tells where to continue. Erasing relies on this order too.
 
-use super::{HEADERS_BYTES, failed, open, settings};
+use super::published::{Published, RUN_HEADER};
+use super::{HEADERS_BYTES, failed, settings};
 use crate::nats::NatsServer;
 use crate::server::{RECORD_HEADER, ServerError};
-use crate::settings::is_modern;
+use crate::settings::{is_modern, stream_of};
+use crate::sizes;
 use async_nats::jetstream::context::{PublishAckFuture, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
-use async_nats::jetstream::stream::{
-    Config, DiscardPolicy, LastRawMessageErrorKind, Republish, Stream,
-};
+use async_nats::jetstream::stream::{Config, DiscardPolicy, Republish, Stream};
+use manes_format::record::RecordKind;
+use manes_ledger::Ledger;
 use std::sync::Arc;
 
 /// Size of the stream with the published events. The oldest ones are deleted first. The ledger keeps
 /// them.
 const PUBLISHED_BYTES_MAX: i64 = 1 << 30;
+/// On a small store, that size is divided by eight until it fits, down to this one.
+const PUBLISHED_BYTES_MIN: i64 = 2 << 20;
 const BATCH_EVENTS: usize = 256;
 /// The blocks of the ledger use the same connection, and must not wait long behind a batch.
 const BATCH_BYTES: usize = 1 << 20;
@@ -38,11 +42,17 @@ pub struct OutgoingEvents {
     is_in_step: bool,
     /// False unless an operator has marked the stream, because its readers may pass all headers on to a stream that would obey them.
     may_batch: bool,
+    /// The sequence number at which the present run begins, or 0 in the first one.
+    run: u64,
+    max_payload: usize,
 }
 
 impl OutgoingEvents {
     /// Returns the publisher, and the number of the record from which it must continue.
-    pub(crate) async fn open(server: Arc<NatsServer>) -> Result<(Self, u64), ServerError> {
+    pub(crate) async fn open(
+        server: Arc<NatsServer>,
+        ledger: &dyn Ledger,
+    ) -> Result<(Self, u64), ServerError> {
         let name = server.out_name()?;
         let prefix = format!("manes.{name}.out.");
         let (service, partition) = name.split_once('~').unzip();
@@ -53,7 +63,9 @@ impl OutgoingEvents {
         });
         let config = Config {
             discard: DiscardPolicy::Old,
-            max_bytes: PUBLISHED_BYTES_MAX,
+            max_bytes: sizes::of_events(server.max_bytes())
+                .unwrap_or(i64::MAX)
+                .min(PUBLISHED_BYTES_MAX),
             republish: republish.clone(),
             ..settings(&server, &name, "out")
         };
@@ -66,8 +78,9 @@ impl OutgoingEvents {
                 found.name
             );
         }
-        let next = first_unpublished(&stream, &prefix).await?;
+        let (next, run) = first_unpublished(&server.published()?, &stream, ledger).await?;
         let outgoing = Self {
+            max_payload: server.max_payload(),
             server,
             prefix,
             partition: partition.map(str::to_owned),
@@ -76,6 +89,7 @@ impl OutgoingEvents {
             bytes: 0,
             is_in_step: false,
             may_batch: is_modern(found),
+            run,
         };
         Ok((outgoing, next))
     }
@@ -102,7 +116,7 @@ impl OutgoingEvents {
         topic: &str,
         event: Vec<u8>,
     ) -> Result<(), ServerError> {
-        if event.len() + HEADERS_BYTES > self.server.client().max_payload() {
+        if event.len() + HEADERS_BYTES > self.max_payload {
             tracing::warn!(
                 record,
                 topic,
@@ -118,6 +132,9 @@ impl OutgoingEvents {
             .header(RECORD_HEADER, record.to_string().as_str());
         if self.may_batch {
             message = message.expected_last_sequence(self.last + self.batch.len() as u64);
+        }
+        if self.run > 0 {
+            message = message.header(RUN_HEADER, self.run.to_string().as_str());
         }
         if let Some(number) = &self.partition {
             message = message.header("Manes-Partition", number.as_str());
@@ -182,28 +199,67 @@ impl OutgoingEvents {
     }
 }
 
-/// The record after the last event in the stream.
-async fn first_unpublished(stream: &Stream, prefix: &str) -> Result<u64, ServerError> {
-    // The message with the last sequence number may be erased.
-    let subjects = format!("{prefix}>");
-    let mut found = stream.get_last_raw_message_by_subject(&subjects).await;
-    let mut sequence = found.as_ref().map_or(0, |last| last.sequence);
-    loop {
-        match found {
-            Ok(message) => {
-                let record = message.headers.get(RECORD_HEADER);
-                if let Some(record) = record.and_then(|record| record.as_str().parse::<u64>().ok())
-                {
-                    return Ok(record.saturating_add(1));
-                }
-            }
-            Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => {}
-            Err(error) => return Err(failed(error)),
-        }
-        if sequence <= stream.cached_info().state.first_sequence.max(1) {
-            return Ok(0);
-        }
-        sequence -= 1;
-        found = stream.get_raw_message(sequence).await;
+impl NatsServer {
+    pub(crate) fn published(&self) -> Result<Published, ServerError> {
+        let name = self.out_name()?;
+        Ok(Published {
+            context: self.context().clone(),
+            stream: format!("{}_out", stream_of(&name)),
+            subjects: format!("manes.{name}.out.>"),
+        })
     }
+}
+
+async fn open(server: &NatsServer, mut config: Config) -> Result<Stream, ServerError> {
+    loop {
+        match server.context().get_or_create_stream(config.clone()).await {
+            Err(error)
+                if sizes::is_too_large(&error) && config.max_bytes / 8 >= PUBLISHED_BYTES_MIN =>
+            {
+                config.max_bytes /= 8;
+                tracing::warn!(
+                    "the NATS server has little space, so the stream {} gets only {} bytes",
+                    config.name,
+                    config.max_bytes
+                );
+            }
+            opened => return opened.map_err(failed),
+        }
+    }
+}
+
+/// The record after the last event in the stream that `ledger` has too, and the run in which it continues.
+async fn first_unpublished(
+    published: &Published,
+    stream: &Stream,
+    ledger: &dyn Ledger,
+) -> Result<(u64, u64), ServerError> {
+    let state = &stream.cached_info().state;
+    let (mut found, mut lost) = (published.last(state.first_sequence).await?, 0_u64);
+    while let Some(event) = &found {
+        let own = ledger
+            .read_durable(event.record, 1)
+            .map_err(ServerError::new)?
+            .pop();
+        let own = own.filter(|own| own.envelope.kind() == RecordKind::Event);
+        if own
+            .and_then(|own| own.envelope.event)
+            .is_some_and(|key| key.to_string() == event.id)
+        {
+            break;
+        }
+        lost += 1;
+        found = published
+            .before(event.sequence, state.first_sequence)
+            .await?;
+    }
+    let (next, run) = found.map_or((0, 0), |event| (event.record + 1, event.run));
+    if lost == 0 {
+        return Ok((next, run));
+    }
+    tracing::warn!(
+        "the stream {} ends with {lost} events that the ledger does not have, as after a restore; the host publishes its events from record {next} on",
+        published.stream
+    );
+    Ok((next, state.last_sequence + 1))
 }

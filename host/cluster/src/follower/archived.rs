@@ -3,7 +3,7 @@
 use super::{ClusterError, Follower};
 use crate::archive::{Anchor, ArchiveIndex, ArchiveReader, damaged};
 use crate::cut::{CutError, LogCut};
-use crate::server::{LogMessage, ServerError, persist};
+use crate::server::{ServerError, persist};
 use manes_format::block::StoredBody;
 use manes_format::verify::ChainVerifier;
 use manes_ledger::RecordRanges;
@@ -19,22 +19,6 @@ impl From<CutError> for ClusterError {
 }
 
 impl Follower {
-    /// The anchor in `message`, if the log of this ledger begins with it.
-    pub(super) fn anchor_in(&self, message: &LogMessage) -> Result<Option<Anchor>, ServerError> {
-        if Anchor::decode(&message.payload).is_none() {
-            return Ok(None);
-        }
-        let current = Anchor::current(&*self.server)?;
-        let own = current.filter(|(_, anchor)| anchor.ledger == self.copy.id());
-        match own {
-            Some((sequence, _)) if sequence > message.sequence => {
-                Err(ServerError::new("the log was cut while this host read it"))
-            }
-            Some((sequence, anchor)) if sequence == message.sequence => Ok(Some(anchor)),
-            _ => Ok(None),
-        }
-    }
-
     /// Adds the blocks of the archive that the copy lacks. If there are any, it returns true, and reading continues at
     /// the beginning of the log.
     pub(super) fn catch_up(&mut self) -> Result<bool, ClusterError> {
@@ -60,14 +44,14 @@ impl Follower {
                     check_rest(&mut archive, chain.clone())?;
                     is_checked = true;
                 }
-                self.add(&block.encode())?;
+                self.add(block.encode().into())?;
             }
             self.copy.save_if_due();
         }
         if self.copy.records() == before {
             return Err(damaged().into());
         }
-        (self.last, self.before, self.is_found) = (0, 0, false);
+        self.begin_after(0);
         Ok(true)
     }
 

@@ -4,16 +4,17 @@
 //! is also in a Raft log, which loses its old files of 4 MiB whenever it has grown by 8 MiB. So erased content leaves
 //! the disk only if enough other bytes follow it, and this module sends such filler.
 
-use super::{NatsServer, raw};
+use super::NatsServer;
 use crate::address::partition_name;
 use crate::connect::failed;
+use crate::events::{Published, PublishedEvent};
 use crate::message::PART_BYTES;
-use crate::server::{ErasingServer, RECORD_HEADER, ServerError, persist};
+use crate::server::{ErasingServer, ServerError, persist};
 use crate::settings::{self, filler_subject, stream_of};
+use crate::stored;
 use async_nats::jetstream::ErrorCode;
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::response::Response;
-use async_nats::jetstream::stream::LastRawMessageErrorKind;
 use bytes::Bytes;
 use manes_format::ids::Digest;
 use manes_ledger::RecordRanges;
@@ -109,6 +110,8 @@ impl NatsServer {
             "num_replicas": self.replicas(),
             "discard": "new",
             "deny_delete": true,
+            // The archive takes over the content of the log, whose size an operator may have raised.
+            "max_bytes": self.log_info()?.config.max_bytes,
         });
         self.order("CREATE", ARCHIVE, &settings).map(drop)
     }
@@ -137,50 +140,29 @@ impl NatsServer {
         Ok(())
     }
 
-    /// The sequence number and the record of the first published event at the sequence number `from` or later.
-    fn published(&self, mut from: u64) -> Result<Option<(u64, u64)>, ServerError> {
-        let (context, name, subject) = (
-            self.context().clone(),
-            self.stream_name(OUT)?,
-            format!("manes.{}.out.>", self.out_name()?),
-        );
-        self.ask_stream_leader(async move {
-            let stream = context
-                .get_stream_no_info(name)
-                .await
-                .map_err(ServerError::new)?;
-            loop {
-                let found = match stream
-                    .raw_message_builder()
-                    .next_by_subject(&subject)
-                    .sequence(from)
-                    .send()
-                    .await
-                {
-                    Ok(found) => found,
-                    Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => {
-                        return Ok(None);
-                    }
-                    Err(error) => return Err(failed(error)),
-                };
-                match found
-                    .headers
-                    .get(RECORD_HEADER)
-                    .and_then(|record| record.as_str().parse().ok())
-                {
-                    Some(record) => return Ok(Some((found.sequence, record))),
-                    None => from = found.sequence + 1,
-                }
-            }
-        })
+    /// Asks the stream of the published events.
+    fn ask_published<
+        F: Future<Output = Result<Option<PublishedEvent>, ServerError>> + Send + 'static,
+    >(
+        &self,
+        ask: impl Fn(Published) -> F,
+    ) -> Result<Option<PublishedEvent>, ServerError> {
+        persist(|| self.ask_stream_leader(ask(self.published()?)))
     }
 
-    /// The sequence number after the published events of all records before `wanted`. Events are published in order.
+    /// The first published event at the sequence number `from` or later.
+    fn published_from(&self, from: u64) -> Result<Option<PublishedEvent>, ServerError> {
+        self.ask_published(|stream| async move { stream.next(from).await })
+    }
+
+    /// The sequence number after the published events of all records before `wanted`. `among` lies in one run.
     fn search_published(&self, wanted: u64, mut among: Range<u64>) -> Result<u64, ServerError> {
         while !among.is_empty() {
             let middle = among.start.midpoint(among.end);
-            match persist(|| self.published(middle))? {
-                Some((sequence, record)) if record < wanted => among.start = sequence + 1,
+            match self.published_from(middle)? {
+                Some(event) if event.sequence < among.end && event.record < wanted => {
+                    among.start = event.sequence + 1
+                }
                 _ => among.end = middle,
             }
         }
@@ -190,21 +172,34 @@ impl NatsServer {
     /// Deletes the published events of these records one by one, because consumers may still need the others. The server
     /// overwrites them.
     fn delete_published(&self, erased: &RecordRanges) -> Result<(), ServerError> {
-        let Some(last) = persist(|| self.info(OUT, "/state/last_seq", &json!({})))?.as_u64() else {
+        let state = persist(|| self.info(OUT, "/state", &json!({})))?;
+        let Some(first) = state.get("first_seq").and_then(Value::as_u64) else {
             return Ok(());
         };
-        let mut from = 1;
-        while let Some((sequence, record)) = persist(|| self.published(from))?
-            && let Some(wanted) = erased.first_from(record)
+        let mut last = self.ask_published(|stream| async move { stream.last(first).await })?;
+        while let Some(PublishedEvent { sequence, run, .. }) = last {
+            self.delete_in_run(erased, run.max(1)..sequence + 1)?;
+            last = self.ask_published(|stream| async move { stream.before(run, first).await })?;
+        }
+        Ok(())
+    }
+
+    /// In an earlier run, this can also hit a lost event that had the number of an erased record.
+    fn delete_in_run(&self, erased: &RecordRanges, run: Range<u64>) -> Result<(), ServerError> {
+        let mut from = run.start;
+        while let Some(event) = self
+            .published_from(from)?
+            .filter(|event| event.sequence < run.end)
+            && let Some(wanted) = erased.first_from(event.record)
         {
-            from = sequence + 1;
-            if wanted > record {
-                from = self.search_published(wanted, from..last + 1)?;
+            from = event.sequence + 1;
+            if wanted > event.record {
+                from = self.search_published(wanted, from..run.end)?;
                 continue;
             }
             persist(
-                || match self.order("MSG.DELETE", OUT, &json!({ "seq": sequence })) {
-                    Err(error) if self.published(sequence)? == Some((sequence, record)) => {
+                || match self.order("MSG.DELETE", OUT, &json!({ "seq": event.sequence })) {
+                    Err(error) if self.published_from(event.sequence)?.as_ref() == Some(&event) => {
                         Err(error)
                     }
                     _ => Ok(()),
@@ -254,23 +249,11 @@ impl ErasingServer for NatsServer {
     fn archived(&self, piece: &Digest, number: usize) -> Result<Option<Bytes>, ServerError> {
         let (context, name) = (self.context().clone(), self.stream_name(ARCHIVE)?);
         let permission = format!("$JS.API.STREAM.MSG.GET.{name}");
-        let subject = self.archive_subject(piece, number);
+        // The first message counts, so a part cannot be replaced later.
+        let request = stored::next(&self.archive_subject(piece, number), 1);
         let part = self.ask_stream_leader(async move {
-            let stream = context
-                .get_stream_no_info(name)
-                .await
-                .map_err(ServerError::new)?;
-            // The first message counts, so a part cannot be replaced later.
-            match stream
-                .raw_message_builder()
-                .next_by_subject(subject)
-                .sequence(1)
-                .send()
-                .await
-            {
-                Err(error) if is_without_stream(&error.kind()) => Ok(None),
-                answer => Ok(raw(answer)?.map(|found| found.payload)),
-            }
+            let found = stored::get(&context, &name, request, true).await?;
+            Ok(found.map(|found| found.message.payload))
         });
         part.map_err(|error| without_permission(&error, &permission))
     }
@@ -350,10 +333,6 @@ fn purge_before(sequence: u64) -> Value {
         0 | 1 => purge_of_nothing(1),
         _ => json!({ "seq": sequence }),
     }
-}
-
-fn is_without_stream(error: &LastRawMessageErrorKind) -> bool {
-    matches!(error, LastRawMessageErrorKind::JetStream(error) if error.error_code() == ErrorCode::STREAM_NOT_FOUND)
 }
 
 /// A server does not answer a request that the user may not send.

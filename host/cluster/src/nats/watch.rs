@@ -10,6 +10,7 @@ use crate::connect::is_without_leader;
 use crate::message;
 use crate::server::{LOST_BEGINNING, ServerError};
 use crate::settings::{self, UnfitStream, filler_subject, stream_of};
+use crate::stored;
 use async_nats::connection::State;
 use async_nats::jetstream::context::GetStreamErrorKind;
 use async_nats::jetstream::stream::Stream;
@@ -39,6 +40,7 @@ pub(super) struct StreamWatch {
 struct Findings {
     refusal: Option<UnfitStream>,
     warnings: Vec<String>,
+    shortage: Option<String>,
 }
 
 impl StreamWatch {
@@ -86,14 +88,15 @@ impl StreamWatch {
         let mut warnings = settings::weaknesses(&info.config, &self.context.client().server_info());
         // A purge, or a limit that was set only for a moment, does not show in the settings.
         if end == LOG && info.state.messages < info.state.last_sequence {
-            let subject = format!("manes.{}.log", self.name);
-            let first = stream.raw_message_builder().next_by_subject(subject);
-            let first = first.sequence(1).send().await;
-            if first.is_ok_and(|first| message::is_later_block(&first.payload)) {
+            let request = stored::next(&format!("manes.{}.log", self.name), 1);
+            let first = stored::get(&self.context, &info.config.name, request, false).await;
+            if matches!(first, Ok(Some(first)) if message::is_later_block(&first.message.payload)) {
                 warnings.push(LOST_BEGINNING.to_owned());
             }
         }
         let mut findings = self.findings();
+        findings.entry(end).or_default().shortage =
+            settings::shortage(&info.config, info.state.bytes);
         let known = &mut findings.entry(end).or_default().warnings;
         for warning in warnings.iter().filter(|warning| !known.contains(warning)) {
             tracing::warn!("{warning}");
@@ -121,6 +124,14 @@ impl NatsServer {
         let findings = self.watch.findings();
         let refusal = findings.values().find_map(|found| found.refusal.clone());
         refusal.map_or(Ok(()), Err)
+    }
+
+    /// Says so if the log or the archive is nearly full.
+    pub(crate) fn shortage(&self) -> Option<String> {
+        self.watch
+            .findings()
+            .values()
+            .find_map(|found| found.shortage.clone())
     }
 
     /// Each write to the log or the archive begins with this check.

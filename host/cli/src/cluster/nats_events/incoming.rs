@@ -5,16 +5,20 @@
 
 use super::RETRY;
 use super::delayed::DelayedThreads;
-use super::message::{MessageEvent, PRINCIPAL};
+use super::message::{MessageEvent, PRINCIPAL, fingerprint};
 use super::partitions::{self, Move};
+use super::refused;
 use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
+use manes_engine::content::event::EventContent;
 use manes_format::ids::{hash, hex};
+use manes_policy::topic::Topic;
 use manes_runtime::host::{Host, HostError, Submission};
 use std::convert::Infallible;
 use tokio::sync::mpsc;
 
 /// Maximum number of messages that wait until their events are durable.
 const UNCONFIRMED_MAX: usize = 512;
+const ERASED: &str = "an earlier event had the same id, and its content is erased, so this message may repeat it; if it does not, send it with a new id";
 
 /// The answer to a message.
 enum Reply {
@@ -41,9 +45,18 @@ pub(super) async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infall
                 &event.headers,
                 &event.data,
             );
-            if let Some(home) = partitions::other_home(own, &message) {
-                let user = message.user().unwrap_or_default().to_owned();
-                drop(foreign.send(Move { event, user, home }).await);
+            // No other partition could do more with a message that is no event.
+            let is_valid = event.unreadable.is_none() && event.topic.parse::<Topic>().is_ok();
+            if let Some(home) = partitions::other_home(own, &message).filter(|_| is_valid) {
+                drop(
+                    foreign
+                        .send(Move {
+                            event,
+                            message,
+                            home,
+                        })
+                        .await,
+                );
                 continue;
             }
             match record(host, &event, message, &mut delayed).await? {
@@ -52,7 +65,7 @@ pub(super) async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infall
             }
         }
     };
-    let moving = partitions::move_messages(shared, own, moves);
+    let moving = partitions::move_messages(shared, host, moves);
     tokio::join!(recording, confirm(host, recorded), moving).0
 }
 
@@ -85,33 +98,17 @@ async fn record(
     {
         return Ok(Reply::Delay);
     }
-    let submission = |id: &str| Submission {
-        submitter: PRINCIPAL.to_owned(),
-        id: id.to_owned(),
-        topic: event.topic.clone(),
-        content: content.clone(),
+    let submitted = match &event.unreadable {
+        Some(why) => Ok(Err(why.clone())),
+        None => submit(host, event, id, &content).await,
     };
-    let mut submitted = submit(host, submission(id.as_ref().unwrap_or(&event.id))).await;
-    // The sender has used an id for two different events, and neither may be lost.
-    if let (Some(id), Err(HostError::Conflict { .. })) = (&id, &submitted) {
-        let parts = [id.as_bytes(), event.topic.as_bytes(), &event.data];
-        submitted = submit(host, submission(&hex(&hash("cloudevent", &parts)))).await;
-    }
     let records = match submitted {
+        Ok(Ok(records)) => Ok(records),
+        Ok(Err(why)) => refused::keep(host, event, content, &why).await,
+        Err(error) => Err(error),
+    };
+    let records = match records {
         Ok(records) => records,
-        // These messages can never become events.
-        Err(
-            error @ (HostError::Topic { .. }
-            | HostError::Name(_)
-            | HostError::EventSize { .. }
-            | HostError::Conflict { .. }),
-        ) => {
-            tracing::warn!(
-                topic = event.topic,
-                "discarding a message from NATS: {error}"
-            );
-            0
-        }
         Err(error) => {
             tracing::debug!(%error, "a message from NATS waits");
             return Ok(Reply::Delay);
@@ -124,7 +121,50 @@ async fn record(
 }
 
 /// Returns when no later event can overtake this one. The result is the number of this host's records that must be durable before the
-/// message is confirmed.
-async fn submit(host: &Host, submission: Submission) -> Result<u64, HostError> {
-    host.submit_in_order(submission).await
+/// message is confirmed, or the reason why it can never become an event. `own_id` is that of a CloudEvent.
+async fn submit(
+    host: &Host,
+    event: &IncomingEvent,
+    own_id: Option<String>,
+    content: &EventContent,
+) -> Result<Result<u64, String>, HostError> {
+    let id = own_id.as_ref().unwrap_or(&event.id);
+    // If the sender has used an id for different events, none of them may be lost, and each may be repeated.
+    let of_cloud_event = own_id.iter().map(|id| {
+        hex(&hash(
+            "cloudevent",
+            &[id.as_bytes(), event.topic.as_bytes(), &event.data],
+        ))
+    });
+    let of_content = std::iter::once_with(|| fingerprint("event", id, &event.topic, content));
+    for (tries, id) in [id.clone()]
+        .into_iter()
+        .chain(of_cloud_event)
+        .chain(of_content)
+        .enumerate()
+    {
+        let submission = Submission {
+            submitter: PRINCIPAL.to_owned(),
+            id,
+            topic: event.topic.clone(),
+            content: content.clone(),
+        };
+        if tries == 0
+            && (own_id.is_some() || event.has_own_id)
+            && host.has_erased_namesake(&submission).await?
+        {
+            return Ok(Err(ERASED.to_owned()));
+        }
+        match host.submit_in_order(submission).await {
+            Err(HostError::Conflict { .. }) => {}
+            Err(
+                error
+                @ (HostError::Topic { .. } | HostError::Name(_) | HostError::EventSize { .. }),
+            ) => {
+                return Ok(Err(error.to_string()));
+            }
+            submitted => return submitted.map(Ok),
+        }
+    }
+    Ok(Err("an event with other content has the same id".to_owned()))
 }

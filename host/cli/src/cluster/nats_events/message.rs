@@ -2,12 +2,24 @@
 
 use crate::cluster::cloud_events::{self, ForeignEvent};
 use manes_engine::content::event::{EventContent, EventData, THREAD, USER};
+use manes_format::ids::{hash, hex};
 use manes_runtime::host::Host;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The principal of events from other programs.
 pub(super) const PRINCIPAL: &str = "client/nats";
+
+/// An id that depends on everything in a message.
+pub(super) fn fingerprint(purpose: &str, id: &str, topic: &str, content: &EventContent) -> String {
+    let data = match &content.data {
+        EventData::Text(text) => text.as_bytes(),
+        EventData::Bytes(bytes) => bytes,
+    };
+    let head = serde_json::json!([purpose, id, topic, content.content_type, content.extensions])
+        .to_string();
+    hex(&hash("message", &[head.as_bytes(), data]))
+}
 
 pub(super) struct MessageEvent {
     /// Its id, if the message is a CloudEvent.

@@ -4,10 +4,10 @@ use super::RETRY;
 use super::answer::Answer;
 use super::message::MessageEvent;
 use super::order::{Order, Turn};
+use super::refused;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use manes_api::{ApiError, ErrorCode};
 use manes_cluster::{IncomingEvent, Requester, SharedLedger};
-use manes_policy::topic::Topic;
 use manes_runtime::host::Host;
 use manes_runtime::manifest::Partition;
 use std::collections::HashSet;
@@ -32,17 +32,18 @@ pub(super) fn other_home(own: Partition, event: &MessageEvent) -> Option<u32> {
 /// A message for the stream of another partition.
 pub(super) struct Move {
     pub(super) event: IncomingEvent,
-    pub(super) user: String,
+    pub(super) message: MessageEvent,
     pub(super) home: u32,
 }
 
 /// Moves one message of each user at a time. The server limits the number of those that wait here, and keeps them if `moves` ends.
 pub(super) async fn move_messages(
     shared: &SharedLedger,
-    own: Partition,
+    host: &Host,
     mut moves: mpsc::Receiver<Move>,
 ) {
-    let rooms = Vec::from_iter((0..own.count).map(|_| Semaphore::new(MOVING_BYTES_MAX as usize)));
+    let rooms =
+        Vec::from_iter((0..own(host).count).map(|_| Semaphore::new(MOVING_BYTES_MAX as usize)));
     let (mut users, mut sequences) = (Order::default(), HashSet::new());
     // These are no tasks, because a task that is aborted would let the next message overtake it.
     let mut moving = FuturesUnordered::new();
@@ -52,10 +53,11 @@ pub(super) async fn move_messages(
                 sequences.remove(&sequence);
             }
             next = moves.recv() => {
-                let Some(Move { event, user, home }) = next else { return };
+                let Some(next) = next else { return };
                 // The server delivers a message again if it waits here for long.
-                if let Some(room) = rooms.get(home as usize) && sequences.insert(event.sequence) {
-                    moving.push(move_one(shared, event, home, room, users.join(Some(user))));
+                if let Some(room) = rooms.get(next.home as usize) && sequences.insert(next.event.sequence) {
+                    let turn = users.join(Some(next.message.user().unwrap_or_default().to_owned()));
+                    moving.push(move_one(shared, host, next, room, turn));
                 }
             }
         }
@@ -65,8 +67,12 @@ pub(super) async fn move_messages(
 /// Returns the sequence number of the message when it is confirmed.
 async fn move_one(
     shared: &SharedLedger,
-    event: IncomingEvent,
-    home: u32,
+    host: &Host,
+    Move {
+        event,
+        message,
+        home,
+    }: Move,
     room: &Semaphore,
     mut turn: Turn,
 ) -> u64 {
@@ -75,24 +81,29 @@ async fn move_one(
     let _room = room
         .acquire_many(bytes.clamp(MESSAGE_BYTES_MIN, MOVING_BYTES_MAX))
         .await;
-    if let Err(why) = store(shared, &event, home).await {
-        tracing::warn!(topic = event.topic, "discarding a message from NATS: {why}");
-    }
     let sequence = event.sequence;
+    if !store(shared, &event, home).await {
+        let why = format!(
+            "together with its id, it exceeds max_payload of the NATS server, so it cannot be passed to partition {home}"
+        );
+        // Without a confirmation, the server delivers it again.
+        if refused::keep(host, &event, message.content, &why)
+            .await
+            .is_err()
+        {
+            return sequence;
+        }
+    }
     event.confirm().await;
     sequence
 }
 
-/// Fails only if the message can never become an event.
-async fn store(shared: &SharedLedger, event: &IncomingEvent, home: u32) -> anyhow::Result<()> {
-    event.topic.parse::<Topic>()?;
+/// Returns false if the message is too large.
+async fn store(shared: &SharedLedger, event: &IncomingEvent, home: u32) -> bool {
     let mut failures = 0_u64;
     loop {
         match shared.pass_on(event, home).await {
-            Ok(true) => return Ok(()),
-            Ok(false) => {
-                anyhow::bail!("together with its id, it exceeds max_payload of the server")
-            }
+            Ok(fits) => return fits,
             Err(error) if failures == 1 => tracing::warn!(
                 "cannot pass a message from NATS on to partition {home}: {error}; the host retries"
             ),

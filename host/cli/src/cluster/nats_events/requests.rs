@@ -35,7 +35,7 @@ pub(crate) async fn serve(
         let next = tokio::select! {
             next = incoming.next() => next,
             _ = &mut stop, if !stop.is_terminated() => {
-                incoming.close().await;
+                incoming.close();
                 continue;
             }
         };
@@ -50,6 +50,12 @@ pub(crate) async fn serve(
             &request.headers,
             &request.data,
         );
+        if let Some(why) = request.obstacle {
+            Answer::refused(ApiError::new(ErrorCode::Refused, why))
+                .send(requester)
+                .await;
+            continue;
+        }
         if let Some(home) = partitions::other_home(own, &event) {
             let _is_full = foreign.try_send((home, requester));
             continue;
@@ -85,7 +91,18 @@ impl Request {
         event: MessageEvent,
         threads: &mut Order,
     ) -> Result<Self, ApiError> {
-        let IncomingRequest { topic, headers, .. } = request;
+        let IncomingRequest {
+            topic,
+            headers,
+            unreadable,
+            ..
+        } = request;
+        if let Some(why) = unreadable {
+            return Err(ApiError::new(
+                ErrorCode::Malformed,
+                format!("the request cannot be read, because {why}"),
+            ));
+        }
         let header = |name: &str| headers.get(name).cloned();
         let malformed = |why| ApiError::new(ErrorCode::Malformed, why);
         let wait_ms = header("manes-wait-ms").map_or(Ok(WAIT_MS_MAX), |text| text.parse());

@@ -5,8 +5,8 @@ use super::partition;
 use super::process::{ClientServer, Process, STOPPING, Signals, WATCH};
 use crate::args::{Global, UpArgs};
 use crate::client::{self, HostClient};
-use crate::cluster::nats_events;
 use crate::cluster::peers::{RunningHosts, Standbys};
+use crate::cluster::{health, nats_events, outcomes};
 use crate::exit::{CommandExit, coded};
 use crate::observers::{ObserverLinks, Observers};
 use crate::output::{self, print_note};
@@ -22,6 +22,7 @@ use manes_server::socket::{self, ClientListener};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::io::DuplexStream;
 use tokio::task::JoinHandle;
@@ -77,7 +78,7 @@ pub(super) async fn run(
     let door = process.gateway.lead(host.clone(), routes, requests);
     let (remote, mut standbys) = match &shared {
         Some(shared) => (
-            Some(RemoteClients(shared.listen().await?)),
+            Some(RemoteClients(shared.listen().await?, shared.clone())),
             Some(
                 Standbys::accept(
                     shared.clone(),
@@ -94,7 +95,7 @@ pub(super) async fn run(
     if let Some(shared) = &shared {
         let mut incoming = shared
             .incoming_requests(args.nats_reply_prefix.clone())
-            .await?;
+            .await;
         if member.is_some() {
             shared.show_presence(&mut incoming).await?;
         }
@@ -122,10 +123,12 @@ pub(super) async fn run(
     let watching = args
         .watch
         .then(|| (HostClient::Own(api, host.clone()), process.starting.take()));
+    let late = process.parts.providers.late.clone().unwrap_or_default();
     let ended = match begun {
         Ok(()) => tokio::select! {
             served = serve(global, &host, &path, &links, process, signals) => served,
-            never = background_work(global, &host, watching, shared.as_ref(), public_url) => match never {},
+            never = background_work(global, &host, watching, shared.as_ref().map(|shared| (shared, member.as_ref())), public_url) => match never {},
+            never = outcomes::take_own(&host, &late), if shared.is_some() => match never {},
         },
         Err(error) => Err(error.into()),
     };
@@ -188,13 +191,19 @@ fn is_superseded(host: &Host) -> bool {
 }
 
 /// Clients on other machines. They reach this host through the server of the shared ledger.
-struct RemoteClients(RemoteListener);
+struct RemoteClients(RemoteListener, SharedLedger);
 
 impl ClientListener for RemoteClients {
     type Stream = DuplexStream;
 
     async fn accept(&mut self) -> io::Result<DuplexStream> {
-        self.0.accept().await
+        loop {
+            let stream = self.0.accept().await?;
+            // The command may have reached both ledgers.
+            if self.1.rival().await.is_none() {
+                return Ok(stream);
+            }
+        }
     }
 }
 
@@ -204,7 +213,7 @@ async fn background_work(
     global: &Global,
     host: &Arc<Host>,
     watching: Option<(HostClient, Option<StartingFiles>)>,
-    shared: Option<&SharedLedger>,
+    shared: Option<(&SharedLedger, Option<&Member>)>,
     public_url: Option<String>,
 ) -> std::convert::Infallible {
     let watched = async {
@@ -215,7 +224,11 @@ async fn background_work(
     };
     let exchanged = async {
         match shared {
-            Some(shared) => nats_events::exchange(shared, host).await,
+            Some((shared, member)) => tokio::select! {
+                never = nats_events::exchange(shared, host) => never,
+                never = health::watch(shared, host, member) => never,
+                never = partition::keep_recalling(global, member) => never,
+            },
             None => std::future::pending().await,
         }
     };
@@ -243,6 +256,9 @@ async fn serve(
     signals: &mut Signals,
 ) -> anyhow::Result<ServeEnd> {
     if let Some(role) = &process.parts.role {
+        if role.history.replaces_silent.swap(false, Ordering::Relaxed) {
+            host.await_late_outcomes().await;
+        }
         tokio::select! {
             biased;
             () = partition::caught_up(host) => host.take_over(&role.worker),

@@ -3,15 +3,20 @@
 use super::process::{ClientServer, WATCH};
 use crate::args::{Global, UpArgs};
 use crate::client::{self, HostClient};
+use crate::cluster::shared;
 use crate::commands::deploy;
 use crate::exit::usage;
 use crate::output::print_note;
 use crate::{context, paths, service};
 use manes_cluster::SharedLedger;
-use manes_partitions::Member;
+use manes_partitions::{Knowledge, Member};
 use manes_runtime::host::Host;
 use manes_server::Router;
+use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
+
+const RECALL_EVERY: Duration = Duration::from_secs(2);
 
 /// Checks the options before they can create a ledger.
 pub(super) fn check(global: &Global, args: &UpArgs) -> anyhow::Result<()> {
@@ -69,9 +74,52 @@ pub(super) async fn join(
         );
     }
     let member = Member::join(host.clone(), routes.clone(), own, shared.clone()).await?;
+    for error in recall(global, &member).await {
+        tracing::error!("{error:#}; the host tries again");
+    }
     let listener = shared.listen_to_partitions().await?;
     let server = ClientServer::spawn(|stop| member.clone().serve(listener, stop));
     Ok(Some((member, server)))
+}
+
+/// Lets a restored partition 0 learn from the ledgers of the others. Returns the errors for those that it cannot read.
+async fn recall(global: &Global, member: &Member) -> Vec<anyhow::Error> {
+    let mut errors = Vec::new();
+    for number in member.unheard() {
+        let part = service::part(global, number);
+        let read = tokio::task::spawn_blocking(move || {
+            anyhow::ensure!(
+                service::on_server(&part)?.is_some(),
+                "the server does not have it"
+            );
+            if let Some(why) = shared::staleness(&part)? {
+                anyhow::bail!(why);
+            }
+            Ok(Knowledge::read(&context::open_reader(&paths::ledger(
+                &part,
+            ))?)?)
+        });
+        let recalled = async { anyhow::Ok(member.recall(number, &read.await??).await?) };
+        if let Err(error) = recalled.await {
+            errors.push(error.context(format!(
+                "partition 0 was restored, and cannot read the revocations and used values in the ledger of partition {number}"
+            )));
+        }
+    }
+    errors
+}
+
+/// Repeats that for partitions that were away, or that turn out to know more.
+pub(super) async fn keep_recalling(global: &Global, member: Option<&Member>) -> Infallible {
+    let Some(member) = member else {
+        return std::future::pending().await;
+    };
+    loop {
+        tokio::time::sleep(RECALL_EVERY).await;
+        for error in recall(global, member).await {
+            tracing::debug!("{error:#}");
+        }
+    }
 }
 
 /// Waits until the host knows the deployments and revocations that its partition has missed.

@@ -7,6 +7,7 @@ use crate::observers::ObserverLinks;
 use crate::watch::StartingFiles;
 use crate::{front_door, paths};
 use anyhow::Context as _;
+use manes_engine::journal::LateOutcomes;
 use manes_server::socket::{self, ClientListener};
 use manes_server::{FrontDoor, Gateway, Router};
 use manes_telemetry::MetricsPage;
@@ -40,16 +41,22 @@ impl Process {
         let door = front_door::options(&args.door)?;
         front_door::check(&args.door, &context::manifest(global)?)?;
         let wasm = context::wasm()?;
-        let providers = context::providers(&wasm);
+        let (is_shared, outcomes) = (
+            paths::shared_ledger(global)?.is_some(),
+            LateOutcomes::default(),
+        );
+        let mut providers = context::providers(&wasm);
+        Arc::make_mut(&mut providers).late = is_shared.then(|| outcomes.clone());
         let leaving = watch::Sender::new(false);
         let gateway = Gateway::new(leaving.subscribe());
-        let role = match paths::shared_ledger(global)? {
-            None => None,
-            Some(_) => Some(StandbyRole {
+        let role = match is_shared {
+            false => None,
+            true => Some(StandbyRole {
                 worker: context::worker(global, &wasm, &providers, leaving.subscribe())?,
                 gateway: gateway.clone(),
                 leaving: leaving.subscribe(),
                 history: Arc::default(),
+                outcomes,
             }),
         };
         let door = door.map(|options| FrontDoor::open(options, &wasm.quotas().descriptors));

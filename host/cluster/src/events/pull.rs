@@ -1,0 +1,123 @@
+//! Fetches the messages of a consumer over the [raw connection](crate::raw).
+
+use crate::nats::NatsServer;
+use crate::raw::{RawClient, RawMessage, RawSubscription};
+use crate::rivals::RIVAL;
+use crate::server::ServerError;
+use async_nats::StatusCode;
+use async_nats::jetstream::consumer::Info;
+use serde_json::json;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+const BATCH_MESSAGES: usize = 256;
+const BATCH_BYTES: usize = 16 << 20;
+/// The time after which the server ends a request that it could not fill.
+const EXPIRES: Duration = Duration::from_secs(2);
+const SILENCE_MAX: Duration = Duration::from_secs(4);
+
+/// The deliveries of one consumer, with one open request at a time.
+#[derive(Debug)]
+pub(super) struct Deliveries {
+    pub(super) server: Arc<NatsServer>,
+    client: RawClient,
+    subscription: RawSubscription,
+    /// The subject for requests, and the beginning of the subjects for their answers.
+    subject: String,
+    inbox: String,
+    batch: usize,
+    batch_bytes: usize,
+    /// The number of requests so far, and the messages that the last one may still get.
+    requests: u64,
+    missing: usize,
+    /// Messages that no rival can have got too.
+    checked: VecDeque<RawMessage>,
+}
+
+impl Deliveries {
+    pub(super) async fn open(
+        server: Arc<NatsServer>,
+        consumer: &Info,
+    ) -> Result<Self, ServerError> {
+        let (client, inbox) = (server.raw_client().await?, server.client().new_inbox());
+        let limit = |limit: i64| {
+            usize::try_from(limit)
+                .ok()
+                .filter(|limit| *limit > 0)
+                .unwrap_or(usize::MAX)
+        };
+        Ok(Self {
+            subscription: client.subscribe(&format!("{inbox}.*")),
+            subject: server.api_subject(&format!(
+                "CONSUMER.MSG.NEXT.{}.{}",
+                consumer.stream_name, consumer.name
+            )),
+            batch: BATCH_MESSAGES.min(limit(consumer.config.max_batch)),
+            batch_bytes: BATCH_BYTES
+                .max(2 * server.max_payload())
+                .min(limit(consumer.config.max_bytes)),
+            server,
+            client,
+            inbox,
+            requests: 0,
+            missing: 0,
+            checked: VecDeque::new(),
+        })
+    }
+
+    fn reply_subject(&self) -> String {
+        format!("{}.{}", self.inbox, self.requests)
+    }
+
+    pub(super) async fn next(&mut self) -> Result<RawMessage, ServerError> {
+        loop {
+            if let Some(message) = self.checked.pop_front() {
+                return Ok(message);
+            }
+            if self.missing == 0 {
+                (self.requests, self.missing) = (self.requests + 1, self.batch);
+                let request = json!({ "batch": self.batch, "max_bytes": self.batch_bytes, "expires": EXPIRES.as_nanos() });
+                self.client
+                    .publish(&self.subject, &self.reply_subject(), &request.to_string());
+            }
+            let mut arrived = Vec::new();
+            let count = timeout(
+                SILENCE_MAX,
+                self.subscription
+                    .messages
+                    .recv_many(&mut arrived, BATCH_MESSAGES),
+            )
+            .await;
+            if count.unwrap_or_default() == 0 {
+                return Err(ServerError::new(crate::connect::NO_ANSWER));
+            }
+            for raw in arrived {
+                self.take(raw)?;
+            }
+            if !self.checked.is_empty() && self.server.has_rival().await {
+                return Err(ServerError::new(RIVAL));
+            }
+        }
+    }
+
+    fn take(&mut self, raw: RawMessage) -> Result<(), ServerError> {
+        // Only a delivery can be acknowledged. Its sender may have given it any status.
+        if raw.message.reply.is_some() {
+            self.missing = self.missing.saturating_sub(1);
+            self.checked.push_back(raw);
+        } else if *raw.message.subject == *self.reply_subject() {
+            let why = raw
+                .message
+                .description
+                .unwrap_or_else(|| "the consumer does not answer".to_owned());
+            let is_used_up = why.contains("MaxBytes") || why.contains("Batch Completed");
+            if raw.message.status != Some(StatusCode::TIMEOUT) && !is_used_up {
+                return Err(ServerError::new(why));
+            }
+            self.missing = 0;
+        }
+        Ok(())
+    }
+}
