@@ -25,5 +25,5 @@ pub mod world;
 pub use disk::{DiskOperation, OmittedSync, SimDisk};
 pub use machine::{CutPoint, Machine};
 pub use run::{Interruption, SimOutcome, SimPlan, boot, boot_with, open, providers, simulate};
-pub use shared::SharedMachines;
+pub use shared::{SharedMachines, place};
 pub use world::{SimNet, system};

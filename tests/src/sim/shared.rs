@@ -25,7 +25,7 @@ const LOST: usize = 5;
 /// The server, and the machine on which no host runs at the moment.
 #[derive(Debug)]
 pub struct SharedMachines {
-    pub(super) server: SimulatedServer,
+    pub server: SimulatedServer,
     pub other: SimDisk,
 }
 
@@ -57,7 +57,9 @@ impl Connection for SimConnection {
     }
 }
 
-fn place(disk: &SimDisk, system: System) -> CopyPlace {
+/// The place of the copy on a simulated disk.
+#[must_use]
+pub fn place(disk: &SimDisk, system: System) -> CopyPlace {
     CopyPlace {
         folder: LEDGER.into(),
         home: HOME.into(),

@@ -19,6 +19,7 @@
 
 mod hosts;
 mod outside;
+mod storage;
 mod takeovers;
 mod wire;
 mod work;
