@@ -148,6 +148,12 @@ test-sandbox-python:
     target/python/bin/python -m pip install --quiet numpy==2.4.6 pytest==9.0.2 wasmtime==51.0.0
     cd sdk-guest/python && ../../target/python/bin/python -B -m pytest --quiet -p no:cacheprovider
 
+# Check and test the alert rules. Without `promtool`, this unpacks it from Debian's package.
+check-alerts:
+    command -v promtool || [ -x target/prometheus/usr/bin/promtool ] || (mkdir -p target/prometheus && cd target/prometheus && apt-get download prometheus && dpkg --extract prometheus_*.deb .)
+    PATH="$PATH:target/prometheus/usr/bin" promtool check config examples/monitoring/prometheus.yml
+    PATH="$PATH:target/prometheus/usr/bin" promtool test rules tests/alerts.yml
+
 # Test the script of the rotation.
 test-ci:
     python3 -B .ci/test_rotation.py --quiet

@@ -1,0 +1,77 @@
+# Alert rules for the hosts of Manes. Each job is expected to be one service, and its name to begin with "manes".
+# docs/monitoring.md says what to do about each alert.
+groups:
+  - name: manes
+    rules:
+      - alert: ManesHostDown
+        expr: up{job=~"manes.*"} == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+      - alert: ManesNoLeader
+        # Only the hosts of a shared ledger report a partition.
+        expr: sum by (job, partition) (manes_leader * on (job, instance) group_left (partition) manes_partition_info) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No host leads partition {{ $labels.partition }} of {{ $labels.job }}"
+      - alert: ManesRecordsMissing
+        expr: manes_problem{kind=~"missing_records|fork"} == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot take over ({{ $labels.kind }}); run `manes hosts`"
+      - alert: ManesVerificationFailed
+        expr: manes_problem{kind="verification"} == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The daily verification has failed on {{ $labels.instance }}; run `manes verify`"
+      - alert: ManesLedgerStuck
+        expr: manes_ledger_stuck == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its ledger, so all work waits"
+      - alert: ManesWorkRefused
+        expr: manes_problem{kind=~"partition|rival|server"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot take work ({{ $labels.kind }}); run `manes hosts`"
+      - alert: ManesEventsStopped
+        expr: manes_problem{kind=~"incoming|outgoing"} == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not exchange {{ $labels.kind }} events with NATS; run `manes hosts`"
+      - alert: ManesIncomingBacklog
+        expr: manes_incoming_messages > 1000 or (manes_incoming_messages > 0 and rate(manes_events_total[5m]) == 0)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} messages wait on NATS to become events of {{ $labels.job }}"
+      - alert: ManesStandbyBehind
+        expr: manes_standby_lag_messages > 1000
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is {{ $value }} messages behind the leader"
+      - alert: ManesStreamLimit
+        expr: manes_problem{kind="space"} == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A stream of {{ $labels.job }} is nearly full, or deletes waiting messages; run `manes hosts`"
+      - alert: ManesErasureUnfinished
+        expr: manes_problem{kind="erasure"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} still stores content that it was told to erase"
+      - alert: ManesDeadLetters
+        expr: manes_open_dead_letters > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} dead letters of {{ $labels.job }} wait for a person; run `manes dead`"
