@@ -148,7 +148,11 @@ fn written(letter: &DeadLetter) -> &'static str {
 pub(super) fn show(letter: &DeadLetter) {
     let style = render::Style::stdout();
     print_line!("activation  {}", style.name(&letter.activation.to_string()));
-    print_line!("agent       {}", letter.agent);
+    if letter.agent.is_empty() {
+        print_line!("message     `manes flow {}` shows it", letter.flow);
+    } else {
+        print_line!("agent       {}", letter.agent);
+    }
     print_line!("event       {}", letter.topic);
     if let Some(user) = &letter.user {
         print_line!("user        {}", render::plain(user));

@@ -102,7 +102,7 @@ pub(super) fn erase_in_copies(parts: &[Global]) -> anyhow::Result<()> {
     })
 }
 
-/// Stores a checkpoint of the leader in the copy of a shared ledger, if this machine may sign none.
+/// Stores a checkpoint of the leader in the copy of a shared ledger, if this machine signs none.
 pub(super) async fn fetch_checkpoint(part: &Global) -> anyhow::Result<()> {
     if paths::shared_ledger(part)?.is_none() {
         return Ok(());
@@ -114,7 +114,8 @@ pub(super) async fn fetch_checkpoint(part: &Global) -> anyhow::Result<()> {
     let keystore = Keystore::new(&paths::home()?, Arc::new(RealDisk));
     let reader = context::reader(part)?;
     let own = keystore.host(&reader.id())?.as_ref().map(keys::public);
-    if reader.verified(|chain| chain.hosts().any(|host| Some(*host) == own)) {
+    let may_sign = reader.verified(|chain| chain.hosts().any(|host| Some(*host) == own));
+    if may_sign && paths::ledger(part).join("checkpoint").exists() {
         return Ok(());
     }
     let Ok(Some((leader, _))) = HostClient::find(part).await else {

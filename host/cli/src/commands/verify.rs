@@ -126,7 +126,7 @@ fn with_key(mut report: Value, key: &str, value: Value) -> Value {
     report
 }
 
-/// Checks that this machine may sign checkpoints of its copy, if the ledger is shared.
+/// Checks that this machine has a checkpoint of its copy, if the ledger is shared.
 pub(super) fn check_signed(global: &Global) -> anyhow::Result<()> {
     if paths::shared_ledger(global)?.is_none() || paths::ledger(global).join("checkpoint").exists()
     {
@@ -134,8 +134,8 @@ pub(super) fn check_signed(global: &Global) -> anyhow::Result<()> {
     }
     Err(coded(
         CommandExit::Unverified,
-        "this machine has signed no checkpoint of its copy, because its key is not enrolled. Start a host \
-         that can lead, run this command on a machine whose key is enrolled, or enrol this one: `manes up` prints how",
+        "this machine has signed no checkpoint of its copy: its key is not enrolled, or its host ended too early. Start a host \
+         that can lead, run this command on another machine, or enrol this one: `manes up` prints how",
     ))
 }
 

@@ -94,6 +94,12 @@ impl OpenWork {
                 self.in_tasks.insert(event.leaf);
             }
         }
+        // A message that is kept for a person reaches no agent.
+        if let (Some(flow), Some(ActivationState::DeadLetter)) =
+            (event.envelope.flow, ActivationState::after(&event.envelope))
+        {
+            self.failed.insert((event.leaf, String::new()), flow);
+        }
         let takers = self.known.routes.takers(&event.envelope);
         if let (Some(flow), false) = (event.envelope.flow, takers.is_empty()) {
             self.events.insert(event.leaf, (flow, takers));
