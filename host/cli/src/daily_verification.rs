@@ -6,17 +6,15 @@
 
 use crate::args::Global;
 use crate::cluster::shared;
+use crate::last_audit::LastAudit;
 use crate::paths;
 use anyhow::Context as _;
 use manes_cluster::Loss;
 use manes_format::ids::LedgerId;
 use manes_ledger::LedgerReader;
-use manes_system::System;
 use rustix::process::{Pid, setpriority_process};
-use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
 use std::io::Read as _;
-use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::Command;
@@ -27,36 +25,6 @@ const EVERY: Duration = Duration::from_secs(24 * 60 * 60);
 const AFTER_FAILURE: Duration = Duration::from_secs(60 * 60);
 /// The lowest priority of a process.
 const NICE: i32 = 19;
-
-/// Result of the last verification.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct LastAudit {
-    /// Time at its end, in nanoseconds since 1970.
-    time_ns: u64,
-    /// True if the ledger was verified.
-    pub(crate) good: bool,
-    /// The message of `verify`, if the ledger was not verified.
-    pub(crate) said: String,
-}
-
-impl LastAudit {
-    /// The last result for a ledger, if a host on this machine ever verified it.
-    pub(crate) fn last(ledger: &LedgerId) -> Option<Self> {
-        serde_json::from_slice(&std::fs::read(file(ledger).ok()?).ok()?).ok()
-    }
-
-    /// Time since this verification.
-    pub(crate) fn age(&self) -> Duration {
-        Duration::from_nanos(System::real().clock.now_ns().saturating_sub(self.time_ns))
-    }
-}
-
-fn file(ledger: &LedgerId) -> anyhow::Result<PathBuf> {
-    Ok(paths::home()?
-        .join("derived")
-        .join(ledger.to_string())
-        .join("verified"))
-}
 
 /// Verifies the ledger once a day, and never returns.
 pub(crate) async fn daily(global: &Global, ledger: LedgerId) -> Infallible {
@@ -146,16 +114,5 @@ async fn verify(global: &Global, ledger: &LedgerId) -> anyhow::Result<LastAudit>
     if good && let Some(loss) = loss_on_server(global.clone()).await? {
         (good, said) = (false, loss.to_string());
     }
-    let verified = LastAudit {
-        time_ns: System::real().clock.now_ns(),
-        good,
-        said,
-    };
-    let file = file(ledger)?;
-    file.parent()
-        .map(manes_server::private::create)
-        .transpose()?;
-    std::fs::write(&file, serde_json::to_vec(&verified)?)
-        .with_context(|| format!("failed to write {}", file.display()))?;
-    Ok(verified)
+    LastAudit::store(ledger, good, said)
 }

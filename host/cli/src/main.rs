@@ -16,6 +16,7 @@ mod files;
 mod front_door;
 mod help;
 mod invocation;
+mod last_audit;
 mod memory;
 mod observers;
 mod output;

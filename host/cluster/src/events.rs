@@ -6,11 +6,9 @@
 
 mod moving;
 mod outgoing;
-mod published;
 mod pull;
 
 pub use outgoing::OutgoingEvents;
-pub(crate) use published::{Published, PublishedEvent};
 
 use crate::connect::{describe, failed};
 use crate::nats::NatsServer;

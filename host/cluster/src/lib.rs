@@ -66,6 +66,7 @@ mod place;
 mod position;
 mod presence;
 mod problems;
+mod published;
 mod raw;
 mod reply_subject;
 mod requests;

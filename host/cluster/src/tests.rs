@@ -3,11 +3,12 @@
 mod erasing;
 
 use crate::error::ClusterError;
+use crate::evidence::Loss;
 use crate::follower::{Follower, OpenedLedger};
 use crate::message::PART_BYTES;
 use crate::place::CopyPlace;
 use crate::server::{HostInfo, LedgerServer, TRIES};
-use crate::simulated::{Connection, Fate, SimulatedServer};
+use crate::simulated::{Connection, Damage, Fate, REPLICAS, SimulatedServer};
 use crate::standby::{self, StandbyObserver, StandbyStatus};
 use bytes::Bytes;
 use manes_format::block::{Block, StoredBody};
@@ -368,12 +369,47 @@ async fn a_copy_of_another_ledger_is_refused() {
     );
     let mut host = TestHost::new(&server);
     drop(host.lead());
-    host.server = other.clone();
+    let empty = Arc::<SimulatedServer>::default();
+    host.server = empty.clone();
     assert!(matches!(host.follow(), Err(ClusterError::EmptyLog { .. })));
+    // Nobody creates a ledger beside a running host that has one.
+    let new = TestHost::new(&empty);
+    let created = standby::create(&new.server, &new.place, &self::host("new"), 0);
+    assert!(matches!(created, Err(ClusterError::Elsewhere)));
+    host.server = other.clone();
     let _other_ledger = TestHost::new(&other).lead();
     assert!(matches!(
         host.follow(),
         Err(ClusterError::OtherHistory { .. })
+    ));
+}
+
+#[tokio::test]
+async fn a_lost_enrolment_does_not_make_the_blocks_of_its_key_look_foreign() {
+    let server = Arc::<SimulatedServer>::default();
+    let (first, second, third) = (
+        TestHost::new(&server),
+        TestHost::new(&server),
+        TestHost::new(&server),
+    );
+    let leading = first.lead();
+    let key = second.follow().unwrap().copy.key();
+    drop(third.follow().unwrap());
+    let (known, signature) = (server.end(), first.sign_key(&leading, KEY_ENROLLED, &key));
+    leading
+        .change_keys(KeyChange::Enrol { key, signature })
+        .await
+        .unwrap();
+    leading.close().await.unwrap();
+    let lost = known + 1..=server.end();
+    let leading = second.lead();
+    append(&leading, b"paid").await.unwrap();
+    for sequence in lost {
+        (0..REPLICAS).for_each(|replica| server.damage(replica, sequence, Damage::Lose));
+    }
+    assert!(matches!(
+        third.follow().unwrap().loss(),
+        Some(Loss::Gap { .. })
     ));
 }
 

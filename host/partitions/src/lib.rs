@@ -27,6 +27,7 @@ mod peers;
 mod reach;
 mod routing;
 mod rules;
+mod seen;
 mod serving;
 
 pub use call::{MISSING_HEADER, PARTITION_HEADER};

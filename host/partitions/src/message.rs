@@ -1,7 +1,7 @@
 //! What one leader asks of another, besides the requests of clients.
 
 use crate::call::{parse, read};
-use crate::rules::Seen;
+use crate::seen::Seen;
 use axum::response::Response;
 use http::{HeaderValue, Version, header};
 use manes_api::ApiError;

@@ -214,7 +214,7 @@ fn payment() -> (Desk, Up, Receiver<Vec<u8>>) {
 }
 
 /// All metrics of a host, by name with labels.
-fn metrics(url: &str) -> BTreeMap<String, f64> {
+pub(crate) fn metrics(url: &str) -> BTreeMap<String, f64> {
     let address = url
         .trim_start_matches("http://")
         .trim_end_matches("/metrics");
@@ -283,6 +283,10 @@ fn metrics_count_attempts_calls_denials_and_tokens() {
         [
             &"manes_cost_dollars_total",
             &"manes_dead_letters_total",
+            &"manes_incoming_messages",
+            &"manes_partition_info",
+            &"manes_problem",
+            &"manes_standby_lag_messages",
             &"manes_waiting"
         ]
     );

@@ -1,6 +1,6 @@
 //! Keeps the list of this host's problems up to date, and shows it as metrics.
 
-use crate::daily_verification::LastAudit;
+use crate::last_audit::LastAudit;
 use manes_cluster::{Problem, SharedLedger};
 use manes_partitions::Member;
 use manes_runtime::host::Host;

@@ -4,7 +4,7 @@ use crate::args::Global;
 use crate::exit::{ledger_failure, usage};
 use crate::output::print_note;
 use crate::progress::Progress;
-use crate::{context, files, paths};
+use crate::{files, paths};
 use manes_cluster::{
     ClusterError, ConnectError, CopyPlace, Credentials, HostInfo, SharedAddress, SharedLedger,
 };
@@ -174,9 +174,10 @@ pub(crate) fn staleness(global: &Global) -> anyhow::Result<Option<String>> {
                 return Ok(None);
             };
             Ok(
-                match shared
-                    .await_copy(&context::open_reader(&paths::ledger(global))?, CATCH_UP_MAX)
-                {
+                match shared.await_copy(
+                    &LedgerReader::open_after(&paths::ledger(global), &paths::home()?)?,
+                    CATCH_UP_MAX,
+                ) {
                     Ok(true) => None,
                     Ok(false) => Some(
                         "the host on this machine has not caught up with the server".to_owned(),
@@ -205,6 +206,17 @@ pub(crate) fn absent_servers(parts: &[Global]) -> anyhow::Result<BTreeSet<String
         }
     }
     Ok(names)
+}
+
+/// Adds the servers that have missed an erasure to its JSON, if there are any.
+pub(crate) fn with_absent(
+    mut shape: serde_json::Value,
+    servers: &BTreeSet<String>,
+) -> serde_json::Value {
+    if let Some(fields) = shape.as_object_mut().filter(|_| !servers.is_empty()) {
+        fields.insert("absent_servers".to_owned(), serde_json::json!(servers));
+    }
+    shape
 }
 
 /// Tells the user which servers have missed an erasure.

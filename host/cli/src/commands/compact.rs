@@ -83,10 +83,9 @@ fn contents(total: &CompactionStep) -> String {
 fn print(global: &Global, args: &CompactArgs, total: &CompactionStep, absent: &BTreeSet<String>) {
     let CompactionStep { bodies, bytes, .. } = *total;
     if global.json {
-        print_line!(
-            "{}",
-            serde_json::json!({ "bodies": bodies, "bytes": bytes, "dry_run": args.dry_run, "absent_servers": absent })
-        );
+        let shape =
+            serde_json::json!({ "bodies": bodies, "bytes": bytes, "dry_run": args.dry_run });
+        print_line!("{}", shared::with_absent(shape, absent));
         return;
     }
     let ago = humantime::format_duration(args.older_than);

@@ -3,8 +3,8 @@
 use crate::args::Global;
 use crate::client::{Changing, HostClient};
 use crate::cluster::shared;
-use crate::daily_verification::LastAudit;
 use crate::exit::CommandExit;
+use crate::last_audit::LastAudit;
 use crate::output::{print_line, print_note};
 use crate::{context, paths, render, service};
 use manes_build::sources::{self, BuildTarget};

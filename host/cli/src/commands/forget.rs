@@ -48,13 +48,10 @@ pub(crate) async fn forget(global: &Global, args: ForgetArgs) -> anyhow::Result<
         None => absent.clear(),
     }
     match reply.record {
-        _ if global.json => {
-            let mut shape = serde_json::to_value(&reply)?;
-            shape.as_object_mut().map(|fields| {
-                fields.insert("absent_servers".to_owned(), serde_json::json!(absent))
-            });
-            print_line!("{shape}");
-        }
+        _ if global.json => print_line!(
+            "{}",
+            shared::with_absent(serde_json::to_value(&reply)?, &absent)
+        ),
         _ if !reply.known => print_line!("nothing to erase: the ledger has no user {user:?}"),
         None => print_line!("would erase {user:?}:\n{}", contents(&reply)),
         Some(record) => {

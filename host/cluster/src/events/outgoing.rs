@@ -3,9 +3,9 @@
 //! An operator can turn batches on. Each message then names the sequence number that it must follow. If one is lost or refused, the server refuses the rest of its batch.
 //! So the last message of the stream always tells where to continue. Erasing relies on this order too.
 
-use super::published::{Published, RUN_HEADER};
 use super::{HEADERS_BYTES, failed, settings};
 use crate::nats::NatsServer;
+use crate::published::{Published, RUN_HEADER};
 use crate::server::{RECORD_HEADER, ServerError};
 use crate::settings::{is_modern, stream_of};
 use crate::sizes;

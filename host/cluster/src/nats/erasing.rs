@@ -7,8 +7,8 @@
 use super::NatsServer;
 use crate::address::partition_name;
 use crate::connect::failed;
-use crate::events::{Published, PublishedEvent};
 use crate::message::PART_BYTES;
+use crate::published::{Published, PublishedEvent};
 use crate::server::{ErasingServer, ServerError, persist};
 use crate::settings::{self, filler_subject, stream_of};
 use crate::stored;

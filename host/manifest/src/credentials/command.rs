@@ -84,3 +84,38 @@ pub(super) fn run(program: &str, arguments: &[String], folder: &Path) -> io::Res
         _ => output,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_next_run_ends_a_slow_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let script = ["-c", "mkdir first && exec sleep 600; echo new"].map(str::to_owned);
+        let run = || run("sh", &script, folder.path());
+        std::thread::scope(|scope| {
+            let hanging = scope.spawn(run);
+            let is_own = |run: &&mut Run| run.command.0 == folder.path();
+            while !folder.path().join("first").exists()
+                || RUNS
+                    .lock()
+                    .iter_mut()
+                    .find(is_own)
+                    .map(|run| run.is_slow = true)
+                    .is_none()
+            {
+                std::thread::yield_now();
+            }
+            assert_eq!(run().unwrap().stdout, b"new\n");
+            assert!(
+                hanging
+                    .join()
+                    .unwrap()
+                    .unwrap_err()
+                    .to_string()
+                    .contains("has ended it")
+            );
+        });
+    }
+}

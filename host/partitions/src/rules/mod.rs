@@ -8,9 +8,9 @@ mod follower;
 mod recall;
 mod source;
 
+use crate::seen::Seen;
 pub(crate) use follower::{Follower, try_project};
 pub use recall::Knowledge;
-pub(crate) use recall::Seen;
 pub(crate) use source::Source;
 
 use crate::call::api_error;

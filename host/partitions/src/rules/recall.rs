@@ -5,6 +5,7 @@
 
 use super::PRINCIPAL;
 use crate::call::api_error;
+use crate::seen::Seen;
 use manes_api::ApiError;
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
@@ -16,37 +17,10 @@ use manes_memory::{PARTITIONS, TOKENS};
 use manes_runtime::activation::once::WITNESSED;
 use manes_runtime::host::{Host, StoredToken};
 use manes_runtime::router::RouterSnapshot;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key below [`PARTITIONS`] at which a partition keeps its [`Seen`].
 pub(super) const SEEN: &str = "seen";
-
-/// The last record of partition 0 at the time at which another partition has followed its rules.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Seen {
-    record: u64,
-    leaf: Digest,
-    time_ns: u64,
-}
-
-impl Seen {
-    pub(super) fn now(host: &Host) -> Option<Self> {
-        let record = host.ledger().durable().borrow().checked_sub(1)?;
-        let last = host.ledger().read(record, 1).ok()?.pop()?;
-        Some(Self {
-            record,
-            leaf: last.leaf,
-            time_ns: last.envelope.time_ns,
-        })
-    }
-
-    /// True if partition 0 no longer has this record.
-    pub(super) fn is_lost(&self, host: &Host) -> Result<bool, LedgerError> {
-        let own = host.ledger().read(self.record, 1)?.pop();
-        Ok(own.is_none_or(|own| own.leaf != self.leaf))
-    }
-}
 
 /// What the ledger of another partition says about the rules.
 #[derive(Debug, Default)]

@@ -1,9 +1,10 @@
 //! The rules at partition 0.
 
-use super::{Knowledge, Rules, Seen, Update, note, noted, recognise};
+use super::{Knowledge, Rules, Update, note, noted, recognise};
 use crate::call::{api_error, unavailable, with_missing};
 use crate::message::Message;
 use crate::peers::Peers;
+use crate::seen::Seen;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::future::join_all;

@@ -2,7 +2,7 @@
 
 use super::{CLERK, Service};
 use crate::cli::cmd::until;
-use crate::cli::desk::Desk;
+use crate::cli::desk::{Desk, copy};
 use crate::models::mock::{Mock, Reply};
 use crate::shared::manes;
 use manes_tests::door::{DoorClient, DoorReply};
@@ -115,8 +115,8 @@ fn a_change_reaches_all_partitions_or_none() {
     );
 }
 
-#[test]
-fn once_holds_across_partitions_and_only_its_calls_wait_for_the_first() {
+/// A service that refunds each order once if its name begins with A, with its model and its shop.
+fn refunding(partitions: usize) -> (Service, Mock, Mock) {
     let model = Mock::new(
         |request| match request.body["messages"][1]["content"].as_str() {
             Some(order) if order.starts_with('A') && request.results().is_empty() => {
@@ -126,8 +126,81 @@ fn once_holds_across_partitions_and_only_its_calls_wait_for_the_first() {
         },
     );
     let shop = Mock::obliging(&["refund"]);
-    let rules = "tools = ['shop/refund']\nrestrict = ['shop/refund once per order']";
-    let mut service = Service::new(3, &[CLERK, rules, &model.section(""), &shop.server("shop")]);
+    let rules = "tools = ['shop/refund']\nrestrict = ['shop/refund once per order']\n[role.idle]\nprompt = 'Rest.'";
+    let sections = [CLERK, rules, &model.section(""), &shop.server("shop")];
+    (Service::new(partitions, &sections), model, shop)
+}
+
+#[test]
+fn a_restored_first_partition_revives_nothing_that_another_one_knows_of() {
+    let (mut service, _model, shop) = refunding(2);
+    let [token, leaked] =
+        ["app", "leaked"].map(|name| service.token(&format!("{name} --topics >")));
+    let (user, backup) = (service.user(1), service.desks[1].data("backup"));
+    service.manes(0, "backup").arg(&backup).ok();
+    assert!(
+        run(&service.door(1, &token), &user, "A1")
+            .text()
+            .contains("Done.")
+    );
+    for command in ["token revoke leaked", "pause idle"] {
+        service.manes(0, command).ok();
+    }
+    (0..2).for_each(|number| service.kill(number));
+    service
+        .server
+        .client()
+        .inquire("$JS.API.STREAM.DELETE.MANES_shop");
+
+    let machine = Desk::new(&fs::read_to_string(service.desks[0].manifest()).unwrap());
+    copy(
+        &service.desks[0].home().join("keys"),
+        &machine.home().join("keys"),
+    );
+    let restoring = manes(&machine, backup.join("partition-0").to_str().unwrap());
+    restoring.args(["copy", &service.ledger]).ok();
+    service.desks[0] = machine;
+    (0..2).for_each(|number| service.start(number));
+    for number in 0..2 {
+        service.door(number, &leaked).get("/v1/host").json(401);
+        let answer = run(&service.door(number, &token), &service.user(number), "A1");
+        assert!(answer.text().contains("Done."));
+        let agents = service
+            .manes(number, &format!("agents --partition {number}"))
+            .ok();
+        assert!(agents.stdout.contains("paused"), "{}", agents.stdout);
+    }
+    assert_eq!(shop.calls().len(), 1);
+}
+
+#[test]
+fn a_revocation_takes_effect_while_the_first_partition_has_no_space() {
+    let (service, _model, _shop) = refunding(2);
+    let leaked = service.token("leaked --read");
+    let mut client = service.server.client();
+    let mut info = client.inquire("$JS.API.STREAM.INFO.MANES_shop");
+    info["config"]["max_bytes"] = info["state"]["bytes"].take();
+    let updated = client.insist("$JS.API.STREAM.UPDATE.MANES_shop", &info["config"]);
+    assert_eq!(updated["error"], Value::Null);
+    let _revoking = service.manes(0, "token revoke leaked").start();
+    for number in 0..2 {
+        let door = service.door(number, &leaked);
+        until("a refusal", || {
+            (door.get("/v1/flows").status != 200).then_some(())
+        });
+    }
+    info["config"]["max_bytes"] = json!(-1);
+    client.insist("$JS.API.STREAM.UPDATE.MANES_shop", &info["config"]);
+    until("the record of the revocation", || {
+        let tokens = service.manes(1, "token list").json();
+        (!tokens.to_string().contains("leaked")).then_some(())
+    });
+    service.door(1, &leaked).get("/v1/flows").json(401);
+}
+
+#[test]
+fn once_holds_across_partitions_and_only_its_calls_wait_for_the_first() {
+    let (mut service, _model, shop) = refunding(3);
     let token = service.token("app --topics >");
     let door = service.door(1, &token);
     for stream in [2, 1, 0].map(|number| run(&door, &service.user(number), "A1")) {

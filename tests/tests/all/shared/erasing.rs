@@ -56,6 +56,58 @@ fn three_of_the_oldest_servers_forget_a_user_and_keep_the_others() {
     forget_on_three_servers(NatsVersion::Oldest);
 }
 
+#[test]
+fn forget_names_a_server_that_is_down() {
+    let mut cluster = NatsCluster::start();
+    let (desk, ledger) = (Desk::new(&manifest("")), cluster.ledger("orders"));
+    let _up = Up::ready(manes(&desk, &ledger).args(["up", "--wait"]));
+    run(&desk, &ledger, &json!([])).args(["--user", "ada"]).ok();
+    drop(cluster.nodes[0].writer("orders"));
+    cluster.nodes[2].stop();
+    let forgotten = until("an erasure", || {
+        let forget = manes(&desk, &ledger).args(["forget", "ada", "--yes", "--json"]);
+        Some(forget.run()).filter(|ran| ran.code == Some(0))
+    });
+    assert_eq!(forgotten.json()["absent_servers"], json!(["node2"]));
+    assert!(forgotten.stderr.contains("node2"));
+}
+
+#[test]
+fn the_leader_shows_a_failed_erasure_until_it_has_finished_it() {
+    let server = NatsServer::start("");
+    let (desk, ledger) = (Desk::new(&manifest("")), server.ledger("", "orders"));
+    let command = |words: &str| manes(&desk, &ledger).args(words.split(' '));
+    let _up = Up::ready(command("up"));
+    command("run a.do [] --user eve").ok();
+    command("forget eve --yes").ok();
+    command("run a.do [] --user canary42").ok();
+    let mut client = server.client();
+    let mut info = client.inquire("$JS.API.STREAM.INFO.MANES_orders_archive");
+    let mut limit = |bytes| {
+        let settings = &mut info["config"];
+        settings["max_bytes"] = json!(bytes);
+        client.insist("$JS.API.STREAM.UPDATE.MANES_orders_archive", settings);
+    };
+    limit(
+        server
+            .client()
+            .inquire("$JS.API.STREAM.INFO.MANES_orders_archive")["state"]["bytes"]
+            .as_i64()
+            .unwrap(),
+    );
+    command("forget canary42 --yes").exits(1);
+    let has_problem = || {
+        command("hosts").json()[0]["problems"]
+            .to_string()
+            .contains("\"erasure\"")
+    };
+    until("the problem", || has_problem().then_some(()));
+    assert!(command("doctor").exits(1).stdout.contains("erasure"));
+    limit(-1);
+    until("the end of the problem", || (!has_problem()).then_some(()));
+    canary_leaves(&[server.store(), desk.home()]);
+}
+
 fn forget_on_three_servers(version: NatsVersion) {
     let cluster = NatsCluster::of_version(version);
     let ledger = cluster.ledger("orders");

@@ -5,6 +5,7 @@
 //! real processes, and the servers are real ones.
 
 mod access;
+mod accounts;
 mod capacity;
 mod conformance;
 mod credentials;
@@ -12,6 +13,9 @@ pub(crate) mod erasing;
 mod events;
 mod faults;
 mod hosts;
+mod late_outcomes;
+mod missing;
+mod odd_messages;
 mod older_hosts;
 mod peers;
 mod requests;

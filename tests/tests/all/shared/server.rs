@@ -115,6 +115,13 @@ impl NatsServer {
         self.port_for("nats");
     }
 
+    /// Stops the server, and starts it with other settings.
+    pub(crate) fn restart_with(&mut self, settings: &str) {
+        self.stop();
+        settings.clone_into(&mut self.settings);
+        self.restart();
+    }
+
     /// Sends a signal, given by its name.
     pub(crate) fn signal(&self, name: &str) {
         let kill = format!("kill -{name} {}", self.process.id());
@@ -318,12 +325,16 @@ impl NatsClient {
             .map(|(name, value)| format!("{name}: {value}\r\n"))
             .collect();
         let headers = format!("NATS/1.0\r\n{}\r\n", lines.concat());
-        let length = headers.len() + payload.len();
-        let message = format!(
-            "HPUB {subject} {} {length}\r\n{headers}{payload}",
-            headers.len()
-        );
-        self.send(&message);
+        self.publish_bytes(headers.as_bytes(), subject.as_bytes(), payload.as_bytes());
+    }
+
+    pub(crate) fn publish_bytes(&mut self, head: &[u8], subject: &[u8], payload: &[u8]) {
+        let sizes = format!(" {} {}\r\n", head.len(), head.len() + payload.len());
+        let message = [b"HPUB ", subject, sizes.as_bytes(), head, payload, b"\r\n"].concat();
+        self.0
+            .get_mut()
+            .write_all(&message)
+            .expect("the server reads");
     }
 
     pub(crate) fn subscribe(&mut self, subject: &str) {
@@ -445,12 +456,12 @@ pub(crate) fn program(version: NatsVersion) -> &'static PathBuf {
     })
 }
 
-/// Starts a server. Port 0 stands for any free port. The settings can replace the variable `SYNC`.
+/// Starts a server. Port 0 stands for any free port. The settings can replace the variables `SYNC` and `DOMAIN`.
 fn start(version: NatsVersion, path: &Path, settings: &str, port: u16) -> Child {
     let listen = if port == 0 { -1 } else { i32::from(port) };
     let config = format!(
-        "listen: \"127.0.0.1:{listen}\"\nports_file_dir: {path:?}\nSYNC: \"2m\"\n{settings}\n\
-         jetstream {{ store_dir: {path:?}, sync_interval: $SYNC }}\n"
+        "listen: \"127.0.0.1:{listen}\"\nports_file_dir: {path:?}\nSYNC: \"2m\"\nDOMAIN: \"\"\n{settings}\n\
+         jetstream {{ store_dir: {path:?}, sync_interval: $SYNC, domain: $DOMAIN }}\n"
     );
     fs::write(path.join("server.conf"), config).expect("the settings are written");
     let log = fs::File::create(path.join("server.log")).expect("a file for the log");

@@ -5,6 +5,7 @@ use super::wire::Wire;
 use super::work::{self, Work};
 use anyhow::{Context as _, Result, bail, ensure};
 use manes_engine::provider::HostProviders;
+use manes_format::ids::{hash, hex};
 use manes_runtime::host::{Host, PreparedManifest};
 use manes_runtime::manifest::{Manifest, NativeCapabilities};
 use manes_runtime::workers::{Worker, WorkerEnd};
@@ -79,6 +80,25 @@ fn system(now_ms: u64, seed: &mut Seed) -> System {
     sim::system(&network, wall_ns(now_ms), Seed::new(seed.number()))
 }
 
+pub(super) struct Project {
+    manifest: Manifest,
+    prepared: PreparedManifest,
+    file: NamedTempFile,
+}
+
+impl Project {
+    pub(super) fn compile() -> Result<Self> {
+        let (text, file) = (work::manifest(), NamedTempFile::new()?);
+        std::fs::write(&file, &text)?;
+        let manifest = Manifest::parse(&text, Path::new("/")).map_err(anyhow::Error::msg)?;
+        Ok(Self {
+            prepared: PreparedManifest::compile(engine(), &manifest)?,
+            manifest,
+            file,
+        })
+    }
+}
+
 pub(super) struct Cluster {
     seed: Seed,
     now_ms: u64,
@@ -88,9 +108,7 @@ pub(super) struct Cluster {
     /// By the number of the machine.
     processes: BTreeMap<usize, Process>,
     started: usize,
-    manifest: Manifest,
-    prepared: PreparedManifest,
-    manifest_file: NamedTempFile,
+    project: Project,
     outside: Outside,
     pub(super) work: Work,
     /// The machine that was elected last.
@@ -100,14 +118,11 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn new(mut seed: Seed) -> Result<Self> {
+    pub(super) fn new(project: Project, mut seed: Seed) -> Result<Self> {
         let machines: [Machine; 3] = Default::default();
         let [first, third] = [0, 2].map(|place| SimDisk::new(machines[place].clone()));
         let server = SharedMachines::new(&machines[1], &first, || system(0, &mut seed))?;
         server.enrol(&first, &third, || system(0, &mut seed))?;
-        let (text, manifest_file) = (work::manifest(), NamedTempFile::new()?);
-        std::fs::write(&manifest_file, &text)?;
-        let manifest = Manifest::parse(&text, Path::new("/")).map_err(anyhow::Error::msg)?;
         let mut cluster = Self {
             seed,
             now_ms: 0,
@@ -116,9 +131,7 @@ impl Cluster {
             server,
             processes: BTreeMap::new(),
             started: 0,
-            prepared: PreparedManifest::compile(engine(), &manifest)?,
-            manifest,
-            manifest_file,
+            project,
             outside: Outside::default(),
             work: Work::default(),
             leader: 0,
@@ -161,7 +174,7 @@ impl Cluster {
             providers.clone(),
             leaving,
         )?
-        .with_services(self.manifest_file.path().into(), vec![services.clone()])
+        .with_services(self.project.file.path().into(), vec![services.clone()])
         .with_system(system.clone());
         drop(entered);
         let process = Process {
@@ -193,6 +206,7 @@ impl Cluster {
         self.process(place).stop_working();
         let (process, fates) = (&self.processes[&place], Seed::new(self.seed.number()));
         let prepared = self
+            .project
             .prepared
             .clone()
             .with_native(process.services.clone())
@@ -210,7 +224,7 @@ impl Cluster {
                     Arc::new(ledger),
                     engine().clone(),
                     system,
-                    self.manifest.clone(),
+                    self.project.manifest.clone(),
                     prepared,
                 )
                 .await?,
@@ -362,8 +376,9 @@ impl Cluster {
         }
     }
 
-    /// Lets the work end, and checks it. Returns the number of calls that have outlived their leader.
-    pub(super) fn finish(mut self) -> Result<usize> {
+    /// Lets the work end, and checks it. Returns the number of calls that have outlived their leader, and a hash of
+    /// all records and calls.
+    pub(super) fn finish(mut self) -> Result<String> {
         let host = self.processes[&self.leader]
             .host
             .clone()
@@ -382,6 +397,13 @@ impl Cluster {
         self.work
             .check(&host, &history, wall_ns(self.now_ms))
             .with_context(|| format!("{:?}, losses {:?}", history.takeovers, history.losses))?;
-        Ok(history.adopted())
+        let records = host.ledger().read(0, usize::MAX)?;
+        let leaves = Vec::from_iter(records.iter().map(|record| record.leaf));
+        let run = format!("{leaves:?} {history:?}");
+        Ok(format!(
+            "{} {}",
+            history.adopted(),
+            hex(&hash("run", &[run.as_bytes()]))
+        ))
     }
 }

@@ -3,8 +3,7 @@
 //! Goal: nothing acknowledged is lost, nobody is paid twice, threads stay in order, budgets and the limits of endpoints hold over
 //! all hosts, and a fault costs only the calls of the host that it hits. Method: each host has a runtime with a paused clock, and
 //! all of them advance in small steps. Each round submits events, and has one fault after a random number of messages. Connections
-//! also break at random messages all the time. A seed fixes the work and the faults, but two runs of it can differ in the order of
-//! tasks that wake up together.
+//! also break at random messages all the time. On Linux, a seed always gives the same run.
 //!
 //! A host is *lost* if it dies, or stays away until the others go on without it. Nobody can learn what became of its open calls,
 //! so the checks make these exceptions for them, and no others:
@@ -19,19 +18,22 @@
 
 mod hosts;
 mod outside;
+mod own_process;
 mod storage;
 mod takeovers;
 mod wire;
 mod work;
 
 use anyhow::{Context as _, Result, ensure};
-use hosts::Cluster;
+use hosts::{Cluster, Project};
 use manes_tests::Seed;
 use manes_tests::sim::CutPoint;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// A run takes as long as this many runs of a single host.
 const SEED_STEP: usize = 25;
+/// One in so many seeds runs twice.
+const REPEATED: u64 = 100;
 /// The others wait for a host that is away for the short time, and not for the long one.
 const SHORT_MS: u64 = 700;
 const LONG_MS: u64 = 3_000;
@@ -114,10 +116,10 @@ fn suffer(cluster: &mut Cluster, fault: Fault, seed: &mut Seed) -> Result<()> {
     }
 }
 
-/// Returns the number of calls that have outlived their leader.
-fn simulate(seed: u64) -> Result<usize> {
+/// Returns the number of calls that have outlived their leader, and a hash of the whole run.
+fn simulate(project: Project, seed: u64) -> Result<String> {
     let mut seed = Seed::new(seed);
-    let mut cluster = Cluster::new(Seed::new(seed.number()))?;
+    let mut cluster = Cluster::new(project, Seed::new(seed.number()))?;
     let mut faults = FAULTS;
     seed.shuffle(&mut faults);
     for fault in faults {
@@ -134,11 +136,20 @@ fn simulate(seed: u64) -> Result<usize> {
 
 #[test]
 fn three_hosts_keep_all_promises_through_any_fault() -> Result<()> {
+    const TEST: &str = "cluster::three_hosts_keep_all_promises_through_any_fault";
+    if let Some(result) = own_process::serve(Project::compile, simulate) {
+        return result;
+    }
     let seeds: Vec<u64> = super::seeds().step_by(SEED_STEP).collect();
     let adopted = AtomicUsize::new(0);
     super::decisions::each(&seeds, |seed| {
-        let calls = simulate(*seed).with_context(|| format!("MANES_SEED={seed}"))?;
-        adopted.fetch_add(calls, Ordering::Relaxed);
+        let run = || own_process::run(TEST, *seed).with_context(|| format!("MANES_SEED={seed}"));
+        let result = run()?;
+        if cfg!(target_os = "linux") && (seed - seeds[0]).is_multiple_of(REPEATED) {
+            ensure!(run()? == result, "MANES_SEED={seed} does not fix the run");
+        }
+        let (calls, _) = result.split_once(' ').context("a number")?;
+        adopted.fetch_add(calls.parse()?, Ordering::Relaxed);
         Ok(())
     })?;
     ensure!(
