@@ -4,7 +4,8 @@
 //! confirmed, whoever has sent it. It does not prove that of its own block, which the server may have refused. Only a host that has
 //! the block in its copy can vouch for that.
 //!
-//! Invariant: nothing counts without the signature of an enrolled key, so no stranger can stop a ledger.
+//! Invariant: nothing counts without the signature of an enrolled key or a message that the server has lost, so no stranger can stop a
+//! ledger alone.
 
 use crate::identity::is_signed_by;
 use crate::place::CopyPlace;
@@ -62,8 +63,17 @@ pub(crate) struct CopyView<'a> {
 }
 
 impl CopyView<'_> {
-    /// What `block` proves about this copy. With `is_held`, a host vouches for the block itself.
+    /// What `block` proves about this copy. With `is_held`, the block itself is known to be confirmed.
     pub(crate) fn judge(&self, block: &Block, is_held: bool) -> Result<Option<Loss>, LedgerError> {
+        let is_signed = |_: &Loss| {
+            BlockHeader::decode(&block.header)
+                .is_ok_and(|header| is_sealed(self.chain, &header, block))
+        };
+        Ok(self.compare(block, is_held)?.filter(is_signed))
+    }
+
+    /// Like [`Self::judge`], whoever has signed the block.
+    fn compare(&self, block: &Block, is_held: bool) -> Result<Option<Loss>, LedgerError> {
         let (Ok(header), record) = (BlockHeader::decode(&block.header), self.chain.records())
         else {
             return Ok(None);
@@ -82,7 +92,7 @@ impl CopyView<'_> {
             let records = header.first.saturating_add(header.count);
             (header.first > record || is_held).then_some(Loss::Gap { record, records })
         };
-        Ok(loss.filter(|_| is_sealed(self.chain, &header, block)))
+        Ok(loss.filter(|_| self.chain.ledger() == Some(header.ledger)))
     }
 }
 
@@ -165,30 +175,30 @@ impl CopyEnd {
         serde_json::to_vec(&shown).ok().map(Bytes::from)
     }
 
-    /// The block in an answer, and whether a host of `chain` vouches for it.
+    /// The block in an answer, and the host of `chain` that vouches for it.
     pub(crate) fn read(
         answer: &[u8],
         challenge: &[u8],
         chain: &ChainVerifier,
-    ) -> Option<(Block, bool)> {
+    ) -> Option<(Block, Option<PublicKey>)> {
         let ShownEnd { block, proof } = serde_json::from_slice(answer).ok()?;
         let block = block.block()?;
-        let is_held = proof
-            .zip(chain.ledger())
-            .is_some_and(|((key, signature), ledger)| {
-                let signed = [challenge, &block.hash().0].concat();
-                chain.hosts().any(|host| *host == key)
-                    && is_signed_by(&key, &ledger, HOLDS, &signed, &signature)
-            });
-        Some((block, is_held))
+        let (ledger, signed) = (chain.ledger()?, [challenge, &block.hash().0].concat());
+        let proof = proof.filter(|(key, signature)| {
+            chain.hosts().any(|host| host == key)
+                && is_signed_by(key, &ledger, HOLDS, &signed, signature)
+        });
+        Some((block, proof.map(|(key, _)| key)))
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Exhibit {
+    /// The key on whose word this counts.
     host: PublicKey,
     block: Seal,
     is_held: bool,
+    voucher: Option<PublicKey>,
     loss: Loss,
 }
 
@@ -208,21 +218,29 @@ impl Evidence {
         losses.max_by_key(|loss| weight(*loss)).or(self.unsigned)
     }
 
-    /// Keeps `block` if it proves a loss. True if it does.
+    /// Keeps `block` if it proves a loss. True if it does. The word of a `voucher` suffices, because the missing blocks may have
+    /// enrolled the key that has signed it.
     pub(crate) fn consider(
         &mut self,
         copy: &CopyView<'_>,
         block: Block,
         is_held: bool,
+        voucher: Option<PublicKey>,
     ) -> Result<bool, LedgerError> {
-        let (Some(loss), Ok(BlockHeader { host, .. })) = (
-            copy.judge(&block, is_held)?,
-            BlockHeader::decode(&block.header),
-        ) else {
+        let voucher = voucher.filter(|key| copy.chain.hosts().any(|host| host == key));
+        let loss = match voucher {
+            Some(_) => copy.compare(&block, true)?,
+            None => copy.judge(&block, is_held)?,
+        };
+        let (Some(loss), Ok(header)) = (loss, BlockHeader::decode(&block.header)) else {
             return Ok(false);
         };
+        let host = voucher.unwrap_or(header.host);
         let is_better = |known: &Exhibit| {
-            known.host == host && (weight(known.loss), known.is_held) >= (weight(loss), is_held)
+            let is_known_as_held = known.is_held || known.voucher.is_some();
+            known.host == host
+                && (weight(known.loss), is_known_as_held)
+                    >= (weight(loss), is_held || voucher.is_some())
         };
         if !self.exhibits.iter().any(is_better) {
             self.exhibits.retain(|known| known.host != host);
@@ -230,15 +248,17 @@ impl Evidence {
                 host,
                 block: Seal::of(block),
                 is_held,
+                voucher,
                 loss,
             });
         }
         Ok(true)
     }
 
-    /// Notes a gap that no signature proves. It counts until the copy grows.
-    pub(crate) const fn suspect(&mut self, loss: Loss) {
-        self.unsigned = Some(loss);
+    /// Notes a gap that no signature proves. It counts until the copy grows, or the log is read again, because a replica may only
+    /// have been behind.
+    pub(crate) const fn suspect(&mut self, loss: Option<Loss>) {
+        self.unsigned = loss;
     }
 
     /// Judges all evidence again, after the copy has changed.
@@ -248,7 +268,7 @@ impl Evidence {
         );
         for exhibit in std::mem::take(&mut self.exhibits) {
             if let Some(block) = exhibit.block.block() {
-                self.consider(copy, block, exhibit.is_held)?;
+                self.consider(copy, block, exhibit.is_held, exhibit.voucher)?;
             }
         }
         Ok(())
@@ -304,7 +324,7 @@ impl CopyPlace {
         Ok(Evidence::load(self)?.loss())
     }
 
-    /// Drops that evidence, because an operator replaces the copy with a backup.
+    /// Drops that evidence, because an operator replaces the copy.
     ///
     /// # Errors
     /// The file cannot be removed.

@@ -95,6 +95,10 @@ impl Follower {
                 first,
             )
         };
+        let files = place.options.disk.list(&place.folder);
+        if files.is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound) {
+            place.accept_loss()?;
+        }
         let (first, after) = first_block(&**server)?;
         let mut copy = open(first.as_deref());
         if matches!(copy, Err(OpenError::NoLedger { .. }))
@@ -187,6 +191,7 @@ impl Follower {
     const fn begin_after(&mut self, sequence: u64) {
         (self.last, self.before, self.end_sequence) = (sequence, sequence, sequence);
         (self.is_found, self.skipped_after, self.unbroken) = (false, None, 0);
+        self.evidence.suspect(None);
     }
 
     /// Reads the next messages. Returns false if there are none.

@@ -410,13 +410,18 @@ impl LedgerServer for NatsServer {
     }
 
     fn is_on_all_replicas(&self, sequence: u64) -> Result<bool, ServerError> {
-        for _ in 0..=self.replica_reads() {
+        let request = serde_json::json!({ "seq": sequence });
+        if self.stored(request)?.is_none() {
+            return Ok(false);
+        }
+        for _ in 0..self.replica_reads() {
             let stream = self.opened.stream.clone();
-            if self
-                .ask(async move { direct(stream.direct_get(sequence).await) })?
-                .is_none()
-            {
-                return Ok(false);
+            match self.ask(async move { direct(stream.direct_get(sequence).await) }) {
+                Ok(Some(_)) => {}
+                Ok(None) => return Ok(false),
+                // The client fails at a stranger's message whose headers it cannot read.
+                Err(_) if self.wait_for_connection() => break,
+                Err(error) => return Err(error),
             }
         }
         Ok(true)

@@ -13,7 +13,7 @@ pub(crate) const RIVAL: &str = "another ledger with this name receives the same 
     behind a leaf node, so neither acts on them. Stop the hosts of one, or give it another name";
 /// The time in which a rival has to answer.
 const ANSWER_MAX: Duration = Duration::from_millis(250);
-/// The time for which nobody is asked after a listener has not answered, such as a paused leader. If it wakes up, it asks itself.
+/// The time for which no answer is awaited after a listener has not answered, such as a paused leader. If it wakes up, it asks itself.
 const SILENCE_COUNTS: Duration = Duration::from_secs(2);
 const RIVAL_COUNTS: Duration = Duration::from_secs(5);
 
@@ -86,6 +86,8 @@ impl Rivals {
             .silence
             .is_some_and(|at| at.elapsed() < SILENCE_COUNTS)
         {
+            // A rival that hears this holds back its own work.
+            client.publish(&self.subject, "", &self.own);
             return self.has_heard_rival();
         }
         let (mut answers, end) = (client.subscribe(inbox), Instant::now() + ANSWER_MAX);

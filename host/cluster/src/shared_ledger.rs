@@ -221,12 +221,26 @@ impl SharedLedger {
             return Ok(true);
         };
         let chain = copy.verified(ChainVerifier::end);
-        let sealed = message::sealed(&last.payload)
-            .filter(|(header, block)| evidence::is_sealed(&chain, header, block));
-        let anchor = Anchor::valid_in(&*self.server, &last, copy.id())?;
-        let end = sealed
-            .map(|(header, _)| header.first + header.count)
-            .or(anchor.map(|anchor| anchor.records));
+        // The last messages may be a stranger's, or signed by a key that the copy does not know yet.
+        let (mut end, mut until, mut back) = (None, last.sequence, 8);
+        while end.is_none() && until > 0 {
+            let from = until.saturating_sub(back);
+            let mut after = from;
+            while let Some(found) = self
+                .server
+                .next(after)?
+                .filter(|found| found.sequence <= until)
+            {
+                let sealed = message::sealed(&found.payload)
+                    .filter(|(header, block)| evidence::is_sealed(&chain, header, block));
+                let anchor = Anchor::valid_in(&*self.server, &found, copy.id())?;
+                end = end
+                    .max(sealed.map(|(header, _)| header.first + header.count))
+                    .max(anchor.map(|anchor| anchor.records));
+                after = found.sequence;
+            }
+            (until, back) = (from, back * 2);
+        }
         for _ in 0..time.as_millis() / COPY_INTERVAL.as_millis() {
             if Some(copy.refresh()?) >= end {
                 return Ok(true);

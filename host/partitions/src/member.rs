@@ -295,7 +295,7 @@ struct Membership {
 impl Service for Membership {
     fn obstacle(&self) -> Option<String> {
         match &*self.role {
-            Role::Source(_) => None,
+            Role::Source(source) => source.obstacle(),
             Role::Follower(follower) => follower.obstacle(),
         }
     }

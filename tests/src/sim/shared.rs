@@ -93,12 +93,13 @@ impl SharedMachines {
         mut system: impl FnMut() -> System,
     ) -> Result<()> {
         let server = &self.server;
-        let (first, second) = (place(disk, system()), place(other, system()));
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
             .build()?;
         runtime.block_on(async {
+            // Their clocks begin on the paused one of this runtime.
+            let (first, second) = (place(disk, system()), place(other, system()));
             let ledger = server.lead(&first)?;
             server.update_copy(&second)?;
             let keystore = |disk: &SimDisk| Keystore::new(Path::new(HOME), Arc::new(disk.clone()));

@@ -2,7 +2,6 @@
 
 use crate::last_audit::LastAudit;
 use manes_cluster::{Problem, SharedLedger};
-use manes_partitions::Member;
 use manes_runtime::host::Host;
 use manes_telemetry::SharedState;
 use std::convert::Infallible;
@@ -14,11 +13,7 @@ const STUCK: &str =
 const ERASURE: &str = "an erasure is not finished, so erased content is still stored; the leader keeps trying, and its log gives the reason of a failure";
 
 /// Looks for problems while `host` leads.
-pub(crate) async fn watch(
-    shared: &SharedLedger,
-    host: &Host,
-    member: Option<&Member>,
-) -> Infallible {
+pub(crate) async fn watch(shared: &SharedLedger, host: &Host) -> Infallible {
     // Nothing else logs these two.
     let report = |kind, why: Option<String>| {
         if shared.set_problem(kind, why.clone()) {
@@ -27,10 +22,6 @@ pub(crate) async fn watch(
     };
     let own = async {
         loop {
-            let unheard = member.map(Member::unheard).unwrap_or_default();
-            let unheard = unheard.first().map(|number| {
-                format!("partition 0 was restored, and cannot read the ledger of partition {number}, which may know of revocations and used values")
-            });
             let audit = LastAudit::last(&host.ledger().id()).filter(|last| !last.good);
             shared.set_problem(
                 Problem::Stuck,
@@ -40,7 +31,7 @@ pub(crate) async fn watch(
                 Problem::Erasure,
                 host.has_unfinished_erasure().then(|| ERASURE.to_owned()),
             );
-            shared.set_problem(Problem::Partition, host.obstacle().or(unheard));
+            shared.set_problem(Problem::Partition, host.obstacle());
             shared.set_problem(Problem::Verification, audit.map(|last| last.said));
             tokio::time::sleep(CHECK_EVERY).await;
         }

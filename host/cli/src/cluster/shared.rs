@@ -152,6 +152,9 @@ fn try_update(global: &Global) -> anyhow::Result<anyhow::Result<Option<(LedgerId
     let place = place(global)?;
     let updated = match connected.map(|shared| shared.update_copy(&place)) {
         Ok(Err(error @ ClusterError::Server(_))) if has_copy() => Err(error.into()),
+        Ok(Err(error @ ClusterError::OtherHistory { record: 1.., .. })) if global.accepts_loss => {
+            Err(error.into())
+        }
         // The evidence is in its file.
         Ok(Err(ClusterError::Loss(_))) => Ok(None),
         Ok(updated) => Ok(updated.map_err(|error| failure(global, error))?),
@@ -229,19 +232,19 @@ pub(crate) fn warn_of_absent(servers: &BTreeSet<String>) {
     }
 }
 
-/// Compares this machine's copy with everything that the server stores. Does nothing for a ledger in a folder, and leaves it to
-/// [`update_copy`] to report a server that does not answer.
-pub(crate) fn audit(global: &Global, copy: &LedgerReader) -> anyhow::Result<()> {
+/// Compares this machine's copy with everything that the server stores. Returns false for a ledger in a folder, and if the server
+/// does not answer.
+pub(crate) fn audit(global: &Global, copy: &LedgerReader) -> anyhow::Result<bool> {
     let Some(Ok(shared)) = try_connect(global, false)? else {
-        return Ok(());
+        return Ok(false);
     };
     let _progress = Progress::begin("comparing the copy with the server");
     match shared.audit(copy) {
-        Ok(None) => Ok(()),
+        Ok(None) => Ok(true),
         Ok(Some(loss)) => Err(failure(global, loss.into())),
         Err(error @ ClusterError::Server(_)) => {
             print_note!("{error}; the copy was not compared with the server");
-            Ok(())
+            Ok(false)
         }
         Err(error) => Err(failure(global, error)),
     }

@@ -367,7 +367,12 @@ fn shared_ledger(global: &Global) -> Vec<DoctorCheck> {
     };
     let audited = context::reader(global).and_then(|copy| shared::audit(global, &copy));
     let mut checks = vec![match audited {
-        Ok(()) => DoctorCheck::good(
+        Ok(false) => DoctorCheck::open(
+            what,
+            "not compared with the server".to_owned(),
+            "run this command again when the server answers",
+        ),
+        Ok(true) => DoctorCheck::good(
             what,
             "the server has all records of this machine's copy".to_owned(),
         ),

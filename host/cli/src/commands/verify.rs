@@ -239,10 +239,14 @@ fn lacks_records(
     error: anyhow::Error,
     put_json: impl FnOnce(Value),
 ) -> anyhow::Result<CommandExit> {
-    let Some(loss) = error.downcast_ref::<Loss>() else {
-        return Err(error);
+    let loss = match (error.downcast_ref(), error.downcast_ref()) {
+        (Some(&loss), _) => loss,
+        (_, Some(&manes_cluster::ClusterError::OtherHistory { record, .. })) if record > 0 => {
+            Loss::Fork { record }
+        }
+        _ => return Err(error),
     };
-    let (code, record) = match *loss {
+    let (code, record) = match loss {
         Loss::Fork { record } => ("fork", Some(record)),
         Loss::Gap { record, .. } | Loss::LogGap { record } => ("gap", Some(record)),
         Loss::Archive => ("gap", None),

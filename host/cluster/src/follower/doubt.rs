@@ -5,8 +5,8 @@ use crate::evidence::{self, CopyEnd, CopyView, Evidence, Loss};
 use crate::message::{self, MISSING_PART};
 use crate::server::{LogMessage, ServerError, search};
 use manes_format::block::{Block, BlockHeader};
+use manes_ledger::LedgerCopy;
 use manes_ledger::records::Records as _;
-use manes_ledger::{LedgerCopy, LedgerError};
 
 /// Lets `look` read a copy.
 pub(super) fn view<T>(copy: &LedgerCopy, look: impl FnOnce(&CopyView<'_>) -> T) -> T {
@@ -41,10 +41,12 @@ impl Follower {
         let mut challenge = [0; 16];
         self.place.system.entropy.fill(&mut challenge);
         for answer in self.server.copies(challenge)? {
-            if let Some((block, is_held)) =
+            if let Some((block, voucher)) =
                 CopyEnd::read(&answer, &challenge, self.copy.next_block().0)
             {
-                self.consider(block, is_held)?;
+                view(&self.copy, |copy| {
+                    self.evidence.consider(copy, block, false, voucher)
+                })?;
             }
         }
         // A leader that lives may have added these blocks a moment ago.
@@ -52,12 +54,6 @@ impl Follower {
             while self.follow()? {}
         }
         self.keep_evidence()
-    }
-
-    fn consider(&mut self, block: Block, is_held: bool) -> Result<bool, LedgerError> {
-        view(&self.copy, |copy| {
-            self.evidence.consider(copy, block, is_held)
-        })
     }
 
     /// Looks at a block that is not the next one. `is_held` if it would be, but the server has lost its parts. Returns true if another
@@ -73,7 +69,9 @@ impl Follower {
         if !self.is_found && header.first < record {
             return Ok(false);
         }
-        let mut shows_loss = self.consider(block, is_held)?;
+        let mut shows_loss = view(&self.copy, |copy| {
+            self.evidence.consider(copy, block, is_held, None)
+        })?;
         let is_unknown = self.copy.next_block().0.host_chain(&header.host).is_none();
         if !shows_loss
             && is_unknown
@@ -83,7 +81,7 @@ impl Follower {
             && self.has_hole(sequence)?
         {
             let records = header.first.saturating_add(header.count);
-            self.evidence.suspect(Loss::Gap { record, records });
+            self.evidence.suspect(Some(Loss::Gap { record, records }));
             shows_loss = true;
         }
         if !shows_loss || header.first < record || self.skipped_after.is_some() {

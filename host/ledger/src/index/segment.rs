@@ -16,7 +16,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// First bytes of a file. They change with the file's layout.
-const MAGIC: [u8; 8] = *b"MNSIDX5\n";
+const MAGIC: [u8; 8] = *b"MNSIDX6\n";
 const PAGE_BYTES: usize = 4096;
 /// Size of a page's checksum.
 const SUM_BYTES: usize = 8;

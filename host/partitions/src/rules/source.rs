@@ -69,6 +69,13 @@ impl Source {
         Ok(())
     }
 
+    /// Why its rules may allow too much.
+    pub(crate) fn obstacle(&self) -> Option<String> {
+        self.unheard.borrow().first().map(|number| {
+            format!("partition 0 was restored, and has not read the ledger of partition {number}, which may know of revocations and used values")
+        })
+    }
+
     /// Learns from the ledger of another partition.
     pub(crate) async fn recall(
         &self,
@@ -255,6 +262,9 @@ impl Source {
         claim: OnceClaim,
     ) -> Result<Result<(), OnceError>, ApiError> {
         check_leads(host)?;
+        if let Some(why) = self.obstacle() {
+            return Err(unavailable(why));
+        }
         if ledger != Some(host.ledger().id()) {
             return Err(unavailable(
                 "partition 0 has lost the values that were used",

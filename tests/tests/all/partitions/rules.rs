@@ -157,6 +157,7 @@ fn a_restored_first_partition_revives_nothing_that_another_one_knows_of() {
         &service.desks[0].home().join("keys"),
         &machine.home().join("keys"),
     );
+    fs::remove_dir_all(service.desks[0].home()).unwrap();
     let restoring = manes(&machine, backup.join("partition-0").to_str().unwrap());
     restoring.args(["copy", &service.ledger]).ok();
     service.desks[0] = machine;

@@ -95,7 +95,7 @@ fn the_leader_shows_a_failed_erasure_until_it_has_finished_it() {
             .as_i64()
             .unwrap(),
     );
-    command("forget canary42 --yes").exits(1);
+    command("forget canary42 --yes").exits(2);
     let has_problem = || {
         command("hosts").json()[0]["problems"]
             .to_string()

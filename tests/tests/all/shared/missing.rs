@@ -141,12 +141,16 @@ fn what_remains_of_a_ledger_continues_only_from_a_stale_backup() {
         .arg(&backup)
         .refuses(5, &[MISSING]);
     machines.manes(1, "backup --allow-stale").arg(&backup).ok();
+    let other = Desk::new(&manifest(""));
+    let flows = || manes(&other, &machines.ledger).arg("flows");
+    flows().refuses(5, &[MISSING]);
     machines.delete_log();
     machines.remove_copy(1);
+    fs::remove_dir_all(other.home().join("copies/orders")).unwrap();
     let restoring = manes(desk, backup.to_str().unwrap());
     restoring.args(["copy", &machines.ledger]).ok();
     machines.work(1, "later");
-    assert_eq!(machines.flows(1), 2);
+    assert_eq!(flows().json().as_array().unwrap().len(), 2);
     machines.manes(1, "verify").ok();
 }
 
@@ -223,6 +227,7 @@ fn events_after_a_restore_are_published_and_can_be_erased() {
     (2..6).for_each(|count| send("eve", count));
     up.terminate();
     copy(&old.home().join("keys"), &new.home().join("keys"));
+    drop(old);
     server
         .client()
         .inquire("$JS.API.STREAM.DELETE.MANES_orders");

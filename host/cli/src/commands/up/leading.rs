@@ -226,7 +226,7 @@ async fn background_work(
         match shared {
             Some((shared, member)) => tokio::select! {
                 never = nats_events::exchange(shared, host) => never,
-                never = health::watch(shared, host, member) => never,
+                never = health::watch(shared, host) => never,
                 never = partition::keep_recalling(global, member) => never,
             },
             None => std::future::pending().await,

@@ -2,7 +2,7 @@
 //!
 //! A doubtful value does not meet the condition of a grant. Here it does, or `"5000"` would escape the question that `5000` raises.
 
-use super::{Argument, Check, Condition, Conditions, Constant, text_of, values};
+use super::{Argument, Check, Condition, Conditions, Constant, excerpt, text_of, values};
 use crate::grants::evidence::identity;
 use crate::wildcard::matches_text;
 use serde_json::Value as Json;
@@ -26,6 +26,49 @@ impl Conditions {
         ))
     }
 
+    /// Why it is unclear whether conditions fail for `value`. `None` if one of them clearly fails, as it does for an empty list and
+    /// for a path whose first part `value` lacks.
+    #[must_use]
+    pub fn doubt(&self, value: &Json) -> Option<String> {
+        let mut doubt = None;
+        for condition in &self.all {
+            let path = condition.path.join(".");
+            let has_type = |found| {
+                condition
+                    .choices()
+                    .is_none_or(|all| all.iter().any(|one| one.has_type_of(found)))
+            };
+            let found = values(value, &condition.path);
+            let holds = |found: &Argument<'_>| matches!(found, Argument::Value(found) if condition.holds(found, &[], None));
+            let other_type = found.iter().find_map(|found| match found {
+                Argument::Value(found) if !has_type(found) => Some(found),
+                _ => None,
+            });
+            if found.iter().any(holds) {
+                continue;
+            }
+            if let Some(found) = other_type {
+                doubt = Some(format!(
+                    "{path} is {}, which `{condition}` cannot compare",
+                    excerpt(&found.to_string())
+                ));
+            } else if condition.is_optional
+                && found.iter().any(|found| matches!(found, Argument::Missing))
+            {
+                continue;
+            } else if value.get(condition.path.first()?).is_some()
+                && is_absent(value, &condition.path)
+            {
+                doubt = Some(format!(
+                    "{path} is missing; write `{path}?` if the step is then to be done"
+                ));
+            } else {
+                return None;
+            }
+        }
+        doubt
+    }
+
     /// False only if an argument clearly fails a condition, or if an optional one is missing.
     pub(in crate::grants) fn may_hold(&self, arguments: &Json, user: Option<&str>) -> bool {
         self.all.iter().all(|condition| {
@@ -37,6 +80,14 @@ impl Conditions {
                     Argument::OtherType | Argument::OtherCase(_) => true,
                 })
         })
+    }
+}
+
+fn is_absent(value: &Json, path: &[String]) -> bool {
+    match (value, path.split_first()) {
+        (Json::Array(items), _) => items.iter().any(|item| is_absent(item, path)),
+        (_, Some((name, rest))) => value.get(name).is_none_or(|field| is_absent(field, rest)),
+        (_, None) => value.is_null(),
     }
 }
 
