@@ -274,6 +274,13 @@ impl Evidence {
         Ok(())
     }
 
+    /// The log has another history. Its later blocks are not missing here, and must not count after an operator has chosen this copy.
+    pub(crate) fn drop_gaps(&mut self) {
+        self.unsigned = None;
+        self.exhibits
+            .retain(|exhibit| matches!(exhibit.loss, Loss::Fork { .. }));
+    }
+
     /// An operator has chosen the history of this copy.
     pub(crate) fn drop_forks(&mut self) {
         self.exhibits

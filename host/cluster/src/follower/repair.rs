@@ -60,7 +60,11 @@ impl Follower {
         self.last = found.last;
         let folder = self.place.folder.clone();
         match (found.departure, found.common) {
-            (Some(record), _) => Err(ClusterError::OtherHistory { folder, record }),
+            (Some(record), _) => {
+                self.evidence.drop_gaps();
+                self.keep_evidence()?;
+                Err(ClusterError::OtherHistory { folder, record })
+            }
             (None, 0) if !found.has_messages => Err(ClusterError::EmptyLog {
                 folder,
                 records: self.copy.records(),

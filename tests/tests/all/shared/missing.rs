@@ -239,7 +239,11 @@ fn events_after_a_restore_are_published_and_can_be_erased() {
     let _up = Up::ready(manes(&new, &ledger).arg("up"));
     send("ada", 7);
     manes(&new, &ledger).args(["forget", "ada", "--yes"]).ok();
-    published(&server, 5);
+    let read = |sequence| {
+        let subject = "$JS.API.STREAM.MSG.GET.MANES_orders_out";
+        server.client().insist(subject, &json!({ "seq": sequence }))["message"].is_object()
+    };
+    assert_eq!([1, 2, 6, 7].map(read), [false, true, true, false]);
 }
 
 fn published(server: &NatsServer, count: u64) {

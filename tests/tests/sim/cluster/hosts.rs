@@ -1,6 +1,7 @@
 //! The three machines, their processes, and the connections between them. It does what `manes up` does around a host.
 
 use super::outside::Outside;
+use super::own_process::BlockingTurns;
 use super::wire::Wire;
 use super::work::{self, Work};
 use anyhow::{Context as _, Result, bail, ensure};
@@ -35,6 +36,7 @@ const LEADER_END: usize = 0;
 
 /// Dropping it ends all of its tasks at once.
 struct Process {
+    _turns: BlockingTurns,
     runtime: Runtime,
     number: usize,
     system: System,
@@ -154,7 +156,9 @@ impl Cluster {
     pub(super) fn start(&mut self, place: usize) -> Result<()> {
         self.machines[place].start(None);
         self.started += 1;
-        let runtime = Builder::new_current_thread()
+        let turns = BlockingTurns::default();
+        let runtime = turns
+            .apply(&mut Builder::new_current_thread())
             .enable_time()
             .start_paused(true)
             .build()?;
@@ -178,6 +182,7 @@ impl Cluster {
         .with_system(system.clone());
         drop(entered);
         let process = Process {
+            _turns: turns,
             runtime,
             number: self.started,
             system,

@@ -4,8 +4,12 @@
 //! from `getrandom`, which the standard library lets a program replace. tokio also mixes in a counter of the process.
 
 use anyhow::{Context as _, Result, ensure};
+use parking_lot::{Condvar, Mutex};
 use std::cell::Cell;
 use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::runtime::Builder;
 
 const VARIABLE: &str = "MANES_OWN_SEED";
 const MARK: &str = "the result is ";
@@ -64,4 +68,51 @@ pub(super) fn serve<T: Send>(
         println!("{MARK}{line}");
         Ok(())
     }))
+}
+
+/// Lets the blocking tasks of a runtime run only while it has nothing else to do, and holds it up meanwhile.
+#[derive(Default)]
+pub(super) struct BlockingTurns(Arc<(Mutex<Turn>, Condvar)>);
+
+#[derive(Default)]
+struct Turn {
+    threads: usize,
+    is_theirs: bool,
+}
+
+impl BlockingTurns {
+    pub(super) fn apply<'a>(&self, builder: &'a mut Builder) -> &'a mut Builder {
+        let [named, started, stopped, parked] = [(); 4].map(|()| self.0.clone());
+        builder
+            .max_blocking_threads(1)
+            .thread_keep_alive(Duration::ZERO)
+            .thread_name_fn(move || {
+                named.0.lock().threads += 1;
+                String::new()
+            })
+            .on_thread_start(move || {
+                started
+                    .1
+                    .wait_while(&mut started.0.lock(), |turn| !turn.is_theirs)
+            })
+            .on_thread_stop(move || {
+                stopped.0.lock().threads -= 1;
+                stopped.1.notify_all();
+            })
+            .on_thread_park(move || {
+                let mut turn = parked.0.lock();
+                turn.is_theirs = true;
+                parked.1.notify_all();
+                parked.1.wait_while(&mut turn, |turn| turn.threads > 0);
+                turn.is_theirs = false;
+            })
+    }
+}
+
+/// A runtime that ends waits for its threads.
+impl Drop for BlockingTurns {
+    fn drop(&mut self) {
+        self.0.0.lock().is_theirs = true;
+        self.0.1.notify_all();
+    }
 }
