@@ -41,6 +41,7 @@ pub mod text;
 pub mod text_file;
 mod times;
 mod toolboxes;
+mod void_limits;
 mod workflow;
 mod workspace;
 

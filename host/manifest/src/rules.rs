@@ -2,6 +2,7 @@
 
 use crate::{Manifest, SecretSection, place};
 use manes_engine::content::own;
+use manes_policy::budget::Budget;
 use manes_policy::grants::{Access, Catalog, Grants, Policy, Problem, ProblemKind, Rule};
 use manes_policy::toml::quoted;
 use std::fmt;
@@ -9,6 +10,7 @@ use std::fmt;
 /// A rule that cannot do what it says, with its section.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RuleProblem {
+    /// Empty for a line at the top of the manifest.
     kind: String,
     name: String,
     problem: Problem,
@@ -18,6 +20,9 @@ pub struct RuleProblem {
 
 impl fmt::Display for RuleProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.kind.is_empty() {
+            return self.problem.fmt(f);
+        }
         let name = if self.kind == "flow" {
             &quoted(&self.name)
         } else {
@@ -38,15 +43,40 @@ impl Manifest {
             .flow
             .iter()
             .map(|(topic, rules)| ("flow", topic.as_str(), rules.problems(catalog)));
-        let placed = own.chain(of_flows).flat_map(|(kind, name, problems)| {
+        let budgets = self.budgets().filter_map(|(name, budget)| {
+            let kind = if name.is_empty() {
+                ""
+            } else {
+                self.kind_of(name)
+            };
+            Some((kind, name, vec![self.budget_problem(budget, catalog)?]))
+        });
+        let topics = self
+            .flow
+            .keys()
+            .filter_map(|topic| Some(("flow", topic.as_str(), vec![self.flow_problem(topic)?])));
+        let placed =
+            own.chain(of_flows)
+                .chain(budgets)
+                .chain(topics)
+                .flat_map(|(kind, name, problems)| {
+                    problems.into_iter().map(|problem| RuleProblem {
+                        kind: kind.to_owned(),
+                        name: name.to_owned(),
+                        is_fatal: self.strict_rules || problem.kind == ProblemKind::Misspelt,
+                        problem,
+                    })
+                });
+        let of_steps = self.workflow.iter().flat_map(|(name, section)| {
+            let problems = self.step_problems(name, section, catalog);
             problems.into_iter().map(|problem| RuleProblem {
-                kind: kind.to_owned(),
-                name: name.to_owned(),
-                is_fatal: self.strict_rules || problem.kind == ProblemKind::Misspelt,
+                kind: "workflow".to_owned(),
+                name: name.clone(),
+                is_fatal: self.strict_rules && problem.kind == ProblemKind::Void,
                 problem,
             })
         });
-        placed.collect()
+        placed.chain(of_steps).collect()
     }
 
     /// # Errors
@@ -55,11 +85,9 @@ impl Manifest {
         let fatal = problems.iter().filter(|problem| problem.is_fatal);
         let texts: Vec<String> = fatal.clone().map(ToString::to_string).collect();
         fatal.into_iter().next().map_or(Ok(()), |first| {
-            Err(place::at(
-                &self.text,
-                &[&first.kind, &first.name, first.problem.key],
-                &texts.join("\n"),
-            ))
+            let mut path = vec![&*first.kind, &first.name, first.problem.key];
+            path.retain(|part| !part.is_empty());
+            Err(place::at(&self.text, &path, &texts.join("\n")))
         })
     }
 
@@ -91,6 +119,7 @@ impl Manifest {
         specific
             .map(Rule::name)
             .chain(restricted)
+            .chain(self.budgets().filter_map(|(_, budget)| budget.target()))
             .any(|name| name.split('/').next() == Some(server))
     }
 
@@ -162,6 +191,16 @@ impl Manifest {
             is_program: program.is_some(),
             has_outside: program.is_some_and(|agent| agent.outside.is_some()),
         }
+    }
+
+    /// Each budget with the name of its agent, which is empty for those of all agents.
+    fn budgets(&self) -> impl Iterator<Item = (&str, &Budget)> {
+        let own = self
+            .agent
+            .iter()
+            .map(|(name, agent)| (name.as_str(), &agent.budget));
+        let all = own.chain([("", &self.budget)]);
+        all.flat_map(|(name, budgets)| budgets.iter().map(move |budget| (name, budget)))
     }
 
     fn all_grants(&self) -> impl Iterator<Item = (&str, Grants)> {

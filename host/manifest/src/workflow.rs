@@ -3,6 +3,8 @@
 //! A workflow becomes an agent with the component `workflow`, which is a part of the program. The agent may do what its
 //! steps name, and nothing else.
 
+mod review;
+
 use super::{AgentSection, Invalid, Manifest, WORKFLOW_COMPONENT, add_result};
 use crate::did_you_mean::suggest;
 use manes_engine::deploy::AgentHosts;
@@ -10,7 +12,7 @@ use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
 use manes_policy::grants::{PEOPLE, Restriction};
 use manes_policy::topic::Topic;
-use manes_workflow::{Names, Recipient, Step, Target, Workflow};
+use manes_workflow::{Names, Recipient, Step, Target, Team, Workflow};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,9 +67,18 @@ impl WorkflowSection {
     }
 
     /// The agent that executes the workflow.
-    fn agent(&self, name: &str) -> Result<AgentSection, String> {
-        let workflow = self.workflow();
+    fn agent(&self, name: &str, team: Team) -> Result<AgentSection, String> {
+        let workflow = Workflow {
+            team,
+            ..self.workflow()
+        };
+        let own = workflow.team.asks_as.as_deref().map(Team::question_topics);
+        let subscribe = [name]
+            .into_iter()
+            .chain(own.iter().map(|[question, _]| &**question));
+        let subscribe = subscribe.map(str::parse).collect::<Result<_, _>>();
         let mut topics = BTreeSet::from([format!("{name}.done")]);
+        topics.extend(own.iter().flatten().cloned());
         let mut tools = BTreeSet::new();
         for target in workflow.targets() {
             match target {
@@ -80,6 +91,7 @@ impl WorkflowSection {
         let publish = topics.iter().map(|topic| topic.parse());
         let tools = tools.iter().map(|tool| tool.parse());
         Ok(AgentSection {
+            subscribe: subscribe.map_err(|error| format!("{error}"))?,
             publish: publish
                 .collect::<Result<_, _>>()
                 .map_err(|error| format!("{error}"))?,
@@ -112,12 +124,72 @@ impl Manifest {
                 .check_steps()
                 .map_err(|(step, why)| invalid_step(name, step, why))?;
             let agent = section
-                .agent(name)
+                .agent(name, self.team(name, section))
                 .map_err(|why| invalid_step(name, None, why))?;
             self.agent.insert(name.clone(), agent);
             add_result(&mut self.results, name);
         }
         Ok(())
+    }
+
+    /// The workflow on this topic, and all that it starts.
+    fn reached(&self, topic: &str) -> BTreeMap<String, Workflow> {
+        let (mut found, mut open) = (BTreeMap::new(), vec![topic.to_owned()]);
+        while let Some(topic) = open.pop() {
+            if let Some(section) = self
+                .workflow
+                .get(&topic)
+                .filter(|_| !found.contains_key(&topic))
+            {
+                let workflow = section.workflow();
+                open.extend(workflow.targets().filter_map(|target| match target {
+                    Target::Topic(topic) => Some(topic.to_owned()),
+                    _ => None,
+                }));
+                found.insert(topic, workflow);
+            }
+        }
+        found
+    }
+
+    fn team(&self, name: &str, section: &WorkflowSection) -> Team {
+        let asks = |workflow: &Workflow| {
+            workflow
+                .targets()
+                .any(|target| matches!(target, Target::Tool(tool) if tool.starts_with(PEOPLE)))
+        };
+        let (workflow, mut team) = (section.workflow(), Team::default());
+        for target in workflow.targets() {
+            match target {
+                Target::Topic(topic) => {
+                    let reached = self.reached(topic);
+                    team.asking
+                        .extend(reached.values().any(asks).then(|| topic.to_owned()));
+                    team.undoing.extend(
+                        reached
+                            .values()
+                            .any(Workflow::can_undo)
+                            .then(|| topic.to_owned()),
+                    );
+                }
+                Target::Tool(tool) => {
+                    let may_ask = section.restrict.iter().any(|line| line.asks_about(tool))
+                        || tool
+                            .split_once('/')
+                            .and_then(|(server, _)| self.mcp.get(server))
+                            .is_some_and(|server| server.ask.is_some());
+                    team.asking.extend(may_ask.then(|| tool.to_owned()));
+                }
+                Target::Proof(_) => {}
+            }
+        }
+        let has_plan = workflow.steps.iter().any(|step| step.plan.is_some());
+        // An agent that subscribes to every topic would take the decisions away.
+        let [_, decision] = Team::question_topics(name);
+        let is_free = self.missing_topic(name, &decision).is_some();
+        team.asks_as = (asks(&workflow) && is_free && (has_plan || workflow.has_branches()))
+            .then(|| name.to_owned());
+        team
     }
 
     /// Checks that the agents to which a step gives shares or weights subscribe to its topics.

@@ -44,8 +44,11 @@ class Workflow extends LitElement {
         const tasks = (proven?.targets ?? []).flatMap(asked).map((event) => event.task);
         return this.calls('replay').filter((call) => call.args?.[0].some((task) => tasks.includes(task))).map(callPart);
       }
-      const called = this.calls('call').filter((call) => call.args?.[0] === target);
-      const asks = own.filter(({ question }) => question?.about === target);
+      // A workflow with branches gives its questions to itself as tasks.
+      const questions = asked(`question.of.${own[0].agent}`).map(({ id }) => id);
+      const callers = [...own, ...activations.filter(({ event }) => questions.includes(event))];
+      const called = callers.flatMap(({ calls }) => calls).filter((call) => call.function.endsWith('#call') && call.args?.[0] === target);
+      const asks = callers.filter(({ question }) => question?.about === target);
       return [
         ...called.map(callPart),
         ...asks.map(({ record }) => ({ status: 'waiting', record, begun: Number.MAX_SAFE_INTEGER })),

@@ -1,14 +1,14 @@
 //! The answers so far, and the parts of the next step: what each target gets, and which agent does it.
 
-use crate::condition::Test;
 use crate::correction::{Approvals, Correction, Origin};
 use crate::performer::Performer;
 use crate::recipient::{Peer, Recipient, chosen, take_best};
 use crate::step::{EVENT, Names, Step, Workflow};
-use crate::take::{Outcome, at};
+use crate::take::{Outcome, at, with_numbers};
 use manes_policy::grants::PEOPLE;
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 /// One part of a step: a target with its input.
 pub(crate) struct Part {
@@ -21,27 +21,52 @@ pub(crate) struct Part {
     pub(crate) weight: usize,
     pub(crate) task: Option<String>,
     pub(crate) outcome: Outcome,
+    /// True for people, and for a workflow that asks them.
+    pub(crate) asks: bool,
+    /// How people have changed the input inside that workflow.
+    pub(crate) changes: Option<Json>,
+    /// False if a fork has inherited it.
+    pub(crate) is_own: bool,
+    /// True if it was cancelled at its time limit.
+    pub(crate) is_late: bool,
+    /// Its place among the things to undo, and whether that entry is final.
+    pub(crate) entry: Option<usize>,
+    pub(crate) is_noted: bool,
 }
 
 impl Part {
+    pub(crate) fn is_question(&self) -> bool {
+        self.target.starts_with(PEOPLE)
+    }
+
+    /// True if it has not begun.
+    pub(crate) fn is_pending(&self) -> bool {
+        self.outcome == Outcome::Open && self.task.is_none()
+    }
+
     /// What people have approved, if this part has asked them.
     pub(crate) fn correction(&self) -> Option<Correction> {
         let Outcome::Done(answer) = &self.outcome else {
             return None;
         };
-        self.target.starts_with(PEOPLE).then(|| Correction {
+        let changed = self
+            .is_question()
+            .then_some(answer)
+            .or(self.changes.as_ref())?;
+        Some(Correction {
             shown: self.input.clone(),
-            changed: answer.clone(),
+            changed: changed.clone(),
             origins: self.origins.clone(),
         })
     }
 
     /// The outcome and its weight. The field `by` of an answer has the name of the agent, if the step has chosen it.
-    pub(crate) fn signed(mut self) -> (Outcome, usize) {
-        if let (Some(to), Outcome::Done(Json::Object(fields))) = (self.to, &mut self.outcome) {
-            fields.insert("by".to_owned(), Json::String(to));
+    pub(crate) fn signed(&self) -> (Outcome, usize) {
+        let mut outcome = self.outcome.clone();
+        if let (Some(to), Outcome::Done(Json::Object(fields))) = (&self.to, &mut outcome) {
+            fields.insert("by".to_owned(), Json::String(to.clone()));
         }
-        (self.outcome, self.weight)
+        (outcome, self.weight)
     }
 }
 
@@ -66,28 +91,132 @@ pub(crate) struct Work {
 }
 
 /// The event and the answers of a workflow.
-pub(crate) struct Answers<'a> {
-    pub(crate) workflow: &'a Workflow,
+pub(crate) struct Answers {
+    pub(crate) workflow: Rc<Workflow>,
     /// By the names of the steps. People can correct them.
     pub(crate) known: Map<String, Json>,
     /// The work behind the answers, by the names of the steps.
-    pub(crate) work: BTreeMap<String, Work>,
-    pub(crate) approvals: Approvals,
+    work: BTreeMap<String, Work>,
+    approvals: Approvals,
 }
 
-impl Answers<'_> {
-    /// Adds the answer of a step under its name, and under the name of the step that it replaces.
-    pub(crate) fn add(&mut self, names: [&str; 2], work: &Work) {
-        for name in names {
+impl Answers {
+    pub(crate) fn new(workflow: Rc<Workflow>, event: Json) -> Self {
+        Self {
+            workflow,
+            known: Map::from_iter([(EVENT.to_owned(), event)]),
+            work: BTreeMap::new(),
+            approvals: Approvals::default(),
+        }
+    }
+
+    pub(crate) fn event(&self) -> &Json {
+        self.known.get(EVENT).unwrap_or(&Json::Null)
+    }
+
+    /// Adds the answer of the step `by` under its name, and under the name of the step that it replaces.
+    pub(crate) fn add(&mut self, by: usize, place: usize, work: &Work) {
+        self.remove(self.workflow.alternative(by).unwrap_or(by));
+        for name in [place, by].map(|place| self.workflow.name(place)) {
             self.known.insert(name.to_owned(), work.answer.clone());
             self.work.insert(name.to_owned(), work.clone());
         }
     }
 
-    /// Checks the condition of a step. The event needs the fields of the condition. Earlier steps may have no answer.
-    pub(crate) fn holds(&self, test: &Test) -> Result<bool, String> {
+    /// Removes what a step and its alternatives have answered in an earlier round.
+    pub(crate) fn remove(&mut self, place: usize) {
+        for place in std::iter::successors(Some(place), |place| self.workflow.alternative(*place)) {
+            self.known.remove(self.workflow.name(place));
+            self.work.remove(self.workflow.name(place));
+        }
+    }
+
+    /// Applies what people have changed in the step `by`.
+    pub(crate) fn correct(
+        &mut self,
+        by: usize,
+        place: usize,
+        answer: &Json,
+        corrections: &[Correction],
+    ) -> Result<(), String> {
+        let names = [place, by].map(|place| self.workflow.name(place));
+        self.approvals
+            .add(names, answer, corrections, &mut self.known)
+    }
+
+    /// Runs the tasks of a step again. The answer is the proven one, so the next step gets it.
+    pub(crate) fn prove(&self, step: &str, performer: &mut impl Performer) -> Result<Json, String> {
+        let Some(Work { tasks, answer }) =
+            self.work.get(step).filter(|work| !work.tasks.is_empty())
+        else {
+            return Err(format!("no agent has done {step}, so it cannot be proven"));
+        };
+        performer.prove(tasks)?;
+        Ok(answer.clone())
+    }
+
+    /// Checks the condition of a step. The event needs the fields of the condition. No doubt skips a question.
+    pub(crate) fn is_wanted(&self, place: usize) -> Result<bool, String> {
+        let Some((step, test)) = self
+            .workflow
+            .steps
+            .get(place)
+            .and_then(|step| Some((step, step.condition.as_ref()?)))
+        else {
+            return Ok(true);
+        };
         let is_event = |path: &[String]| path.first().is_some_and(|name| name == EVENT);
-        test.decide(&Json::Object(self.known.clone()), is_event)
+        let mut known = Json::Object(self.known.clone());
+        let holds = test.decide(&known, is_event).or_else(|_| {
+            known = self
+                .known
+                .iter()
+                .map(|(name, answer)| (name, with_numbers(answer)))
+                .collect();
+            test.decide(&known, is_event)
+        })?;
+        let asks = step
+            .targets
+            .iter()
+            .any(|target| self.workflow.team.asks(target));
+        test.doubt(&known)
+            .filter(|_| asks && !holds)
+            .map_or(Ok(holds), Err)
+    }
+
+    /// The input that `with` gives.
+    fn select<'a>(
+        paths: &Names,
+        find: impl Fn(&str) -> Result<Option<&'a Json>, String>,
+    ) -> Result<Json, String> {
+        let paths = match paths {
+            Names::One(path) => return Ok(find(path)?.cloned().unwrap_or_default()),
+            Names::Many(paths) => paths,
+        };
+        let mut fields = Map::new();
+        for path in paths {
+            let name = path.rsplit('.').next().unwrap_or(path);
+            fields.extend(find(path)?.map(|value| (name.to_owned(), value.clone())));
+        }
+        Ok(Json::Object(fields))
+    }
+
+    /// The same for `undo_with`, where the name of the step stands for the answer of one part.
+    pub(crate) fn select_after(
+        &self,
+        paths: &Names,
+        step: &Step,
+        answer: Option<&Json>,
+    ) -> Result<Json, String> {
+        Self::select(paths, |path| {
+            match path.split_once('.').unwrap_or((path, "")) {
+                (name, rest) if name == step.name() => {
+                    let found = answer.and_then(|answer| at(answer, rest));
+                    found.map(Some).ok_or_else(|| format!("{path} is missing"))
+                }
+                _ => self.input(path),
+            }
+        })
     }
 
     /// The value at a path that begins with the name of an answer.
@@ -127,6 +256,12 @@ impl Answers<'_> {
                     origins: self.origins(step, place, index),
                     task: None,
                     outcome: Outcome::Open,
+                    asks: self.workflow.team.asks(target),
+                    changes: None,
+                    is_own: true,
+                    is_late: false,
+                    entry: None,
+                    is_noted: false,
                 };
                 match choice {
                     Choice::Any => parts.push(part(None)),
@@ -163,7 +298,16 @@ impl Answers<'_> {
                 _ => return Err(format!("{path} is not the name of an agent")),
             },
             Some(Recipient::Shares(shares)) => {
-                let chosen = chosen(shares, performer.flow_number());
+                let (ready, number) = (performer.peers(topic)?, performer.flow_number());
+                let is_ready = |name: &str| ready.iter().any(|peer| peer.name == name);
+                let first = chosen(shares, number);
+                let mut others = shares.clone();
+                others.retain(|name, _| is_ready(name));
+                // A pause moves only the threads of the paused agent. If all are paused, the task waits.
+                let chosen = first
+                    .filter(|name| is_ready(name))
+                    .or_else(|| chosen(&others, number.rotate_left(32)))
+                    .or(first);
                 Choice::One(chosen.unwrap_or_default().to_owned())
             }
         })
@@ -173,17 +317,7 @@ impl Answers<'_> {
     fn inputs(&self, step: &Step, place: usize) -> Result<Vec<Json>, String> {
         let given = match &step.with {
             None => step.input.clone(),
-            Some(Names::One(path)) => Some(self.input(path)?.cloned().unwrap_or_default()),
-            Some(Names::Many(paths)) => {
-                let mut fields = Map::new();
-                for path in paths {
-                    let name = path.rsplit('.').next().unwrap_or(path);
-                    if let Some(value) = self.input(path)? {
-                        fields.insert(name.to_owned(), value.clone());
-                    }
-                }
-                Some(Json::Object(fields))
-            }
+            Some(paths) => Some(Self::select(paths, |path| self.input(path))?),
         };
         let Some(each) = &step.each else {
             return Ok(vec![given.unwrap_or_else(|| self.before(place))]);
@@ -245,7 +379,7 @@ impl Answers<'_> {
         let mut found = Vec::new();
         let mut places = self.workflow.before(place);
         while let Some(place) = places.pop() {
-            let name = self.workflow.steps.get(place).map_or("", Step::name);
+            let name = self.workflow.name(place);
             if !self.known.contains_key(name) {
                 places.extend(self.workflow.before(place));
             } else if !found.contains(&name) {

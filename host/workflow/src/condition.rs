@@ -11,7 +11,7 @@ pub struct Test(Conditions);
 
 impl Test {
     /// The paths of the values that the condition needs.
-    pub(crate) fn needed_paths(&self) -> impl Iterator<Item = String> {
+    pub fn needed_paths(&self) -> impl Iterator<Item = String> {
         self.0.needed_paths()
     }
 
@@ -22,6 +22,11 @@ impl Test {
         is_needed: impl Fn(&[String]) -> bool,
     ) -> Result<bool, String> {
         self.0.decide(value, is_needed)
+    }
+
+    /// Why it is unclear whether the value fails the condition.
+    pub(crate) fn doubt(&self, value: &Json) -> Option<String> {
+        self.0.doubt(value)
     }
 
     /// Whether the value meets the condition.

@@ -49,7 +49,7 @@ pub(crate) struct Correction {
 
 impl Correction {
     /// Writes the changed values to their origins. Fails if other people have changed one of them to something else.
-    fn apply(&self, answers: &mut Map<String, Json>) -> Result<(), String> {
+    pub(crate) fn apply(&self, answers: &mut Map<String, Json>) -> Result<(), String> {
         for origin in &self.origins {
             if let (Some(value), Some(shown), Some(changed)) = (
                 origin.among(answers),
@@ -124,6 +124,17 @@ impl Approvals {
         }
         Ok(())
     }
+}
+
+/// What [`merge`] needs to turn `before` into `after`. `None` if they are equal.
+pub(crate) fn changes(before: &Json, after: &Json) -> Option<Json> {
+    let Json::Object(fields) = after else {
+        return (before != after).then(|| after.clone());
+    };
+    let changed = fields
+        .iter()
+        .filter(|(name, value)| before.get(name) != Some(value));
+    (before != after).then(|| changed.map(|(name, value)| (name, value.clone())).collect())
 }
 
 /// Replaces the fields that have changed. A field that people have left out keeps its value.

@@ -2,6 +2,7 @@
 
 use crate::recipient::Recipient;
 use crate::step::{Names, Step, TIMES, Target, Workflow};
+use crate::take::Take;
 use serde::Serialize;
 use std::fmt::Write as _;
 
@@ -29,13 +30,12 @@ pub fn arrange(workflow: &Workflow) -> Vec<DrawnStep<'_>> {
         let before = workflow.before(place).into_iter();
         let rows = before.filter_map(|place| Some(drawn.get(place)?.row + 1));
         let row = rows.max().unwrap_or_default();
-        let weights = step.weights.values().map(|weight| weight.get().into());
         drawn.push(DrawnStep {
             name: step.name(),
             row,
             targets: step.targets.iter().collect(),
             rules: rules(workflow, place, step),
-            enough: step.take.as_ref().and_then(|take| take.enough(weights)),
+            enough: step.take.as_ref().unwrap_or(&Take::All).enough(step),
             otherwise: step.otherwise.as_deref(),
         });
     }
@@ -96,6 +96,9 @@ fn rules(workflow: &Workflow, place: usize, step: &Step) -> Vec<String> {
     if let Some(take) = &step.take {
         rules.push(format!("takes {take}"));
     }
+    if step.partial {
+        rules.push("goes on without failed parts".to_owned());
+    }
     for (name, weight) in &step.weights {
         rules.push(format!("the vote of {name} has the weight {weight}"));
     }
@@ -123,7 +126,14 @@ fn rules(workflow: &Workflow, place: usize, step: &Step) -> Vec<String> {
             Target::Topic(_) => "agent",
             Target::Tool(_) | Target::Proof(_) => "tool",
         };
-        rules.push(format!("undone by the {kind} {undo}"));
+        let with = step
+            .undo_with
+            .as_ref()
+            .map(|with| format!(", which gets {}", list(with)));
+        rules.push(format!(
+            "undone by the {kind} {undo}{}",
+            with.unwrap_or_default()
+        ));
     }
     if workflow.is_alternative(place) {
         rules.insert(0, "only if another step fails".to_owned());

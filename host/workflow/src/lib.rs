@@ -30,12 +30,16 @@ mod performer;
 mod plan;
 mod recipient;
 mod run;
+mod running;
 mod shape;
 mod step;
 mod stop;
+mod sum;
 mod take;
+mod team;
 #[cfg(test)]
 mod tests;
+mod undo;
 
 pub use condition::Test;
 pub use draw::{DrawnStep, arrange, draw};
@@ -45,3 +49,4 @@ pub use run::run;
 pub use shape::{AnswerShape, SimpleShape};
 pub use step::{Names, Period, Step, Stop, Target, Workflow};
 pub use take::{Outcome, Take};
+pub use team::Team;

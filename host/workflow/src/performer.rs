@@ -29,7 +29,7 @@ pub trait Performer {
     /// The workflow may not emit events on this topic.
     fn peers(&mut self, topic: &str) -> Result<Vec<Peer>, String>;
 
-    /// A number that is equal for all steps of a flow, and different for most flows.
+    /// A number that is equal for all flows of a thread, and different for most others.
     fn flow_number(&mut self) -> u64;
 
     /// Waits until `need` tasks have ended, at most until `within_ms` after the start of the last one.
@@ -57,6 +57,21 @@ pub trait Performer {
     /// # Errors
     /// An attempt does something else than before, or the tasks cannot run again.
     fn prove(&mut self, tasks: &[String]) -> Result<(), String>;
+
+    /// Starts a task that asks people, and whose outcome is that of [`Performer::call`].
+    ///
+    /// # Errors
+    /// The task cannot start.
+    fn ask(&mut self, people: &str, input: &Json) -> Result<String, String>;
+
+    /// The changes that people have made to the input of an ended task, inside another workflow.
+    fn changes(&mut self, task: &str) -> Option<Json>;
+
+    /// Tells the workflow that has started this one how people have changed the event.
+    fn pass_on(&mut self, changes: Json);
+
+    /// Adds a warning to the flow.
+    fn warn(&mut self, text: &str);
 
     /// The time in milliseconds.
     fn now_ms(&mut self) -> u64;

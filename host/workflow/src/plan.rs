@@ -3,6 +3,7 @@
 use crate::step::{Names, Step, Workflow};
 use serde::Deserialize;
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 
 /// The most steps of a plan.
 const STEPS_MAX: usize = 100;
@@ -37,13 +38,23 @@ impl Workflow {
                 "the plan has {count} steps; at most {STEPS_MAX} are possible"
             ));
         }
-        let step = |(place, step)| match step {
-            // The same target can occur several times.
-            PlannedStep::Target(target) => Step {
-                name: Some(format!("step{place}")),
-                ..Step::new(target)
-            },
-            PlannedStep::Whole(step) => *step,
+        let mut names = BTreeSet::new();
+        // The same target can occur several times.
+        let step = |(place, step)| {
+            let (step, is_named) = match step {
+                PlannedStep::Target(target) => (Step::new(target), false),
+                PlannedStep::Whole(step) => {
+                    let is_named = names.insert(step.name().to_owned()) || step.name.is_some();
+                    (*step, is_named)
+                }
+            };
+            match is_named {
+                true => step,
+                false => Step {
+                    name: Some(format!("step{place}")),
+                    ..step
+                },
+            }
         };
         let workflow = Self {
             steps: (1..).zip(steps).map(step).collect(),
@@ -63,9 +74,11 @@ impl Workflow {
         if workflow.steps.iter().any(|step| step.plan.is_some()) {
             return Err("a planned step cannot have a plan of its own".to_owned());
         }
-        workflow
-            .check()
-            .map_err(|why| format!("the plan is invalid: {why}"))?;
+        if !workflow.steps.is_empty() {
+            workflow
+                .check()
+                .map_err(|why| format!("the plan is invalid: {why}"))?;
+        }
         Ok(workflow)
     }
 }

@@ -3,22 +3,15 @@
 //! The order of all calls depends only on the event and the outcomes, so a replay makes the same calls.
 
 use crate::answers::{Answers, Part, Work};
-use crate::correction::Approvals;
-use crate::performer::{Performer, TaskEvent};
-use crate::step::{EVENT, Names, Step, TIMES, Target, Workflow};
+use crate::correction::{Correction, Origin, changes};
+use crate::performer::Performer;
+use crate::running::Running;
+use crate::step::{EVENT, Step, TIMES, Workflow};
 use crate::stop::Stopping;
-use crate::take::{Outcome, Take};
-use serde_json::{Map, Value as Json};
-use std::collections::BTreeMap;
-
-/// A step that is being performed.
-struct Running {
-    /// The step that performs it. It differs from `place` for an alternative.
-    by: usize,
-    place: usize,
-    parts: Vec<Part>,
-    started_ms: u64,
-}
+use crate::take::Outcome;
+use crate::undo::UndoList;
+use serde_json::Value as Json;
+use std::rc::Rc;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
@@ -27,16 +20,23 @@ enum Phase {
     Ended,
 }
 
-struct Run<'a, 'p, P> {
-    workflow: &'a Workflow,
-    performer: &'a mut Stopping<'p, P>,
-    answers: Answers<'a>,
+/// A plan that is being followed, with the step whose answer it is.
+struct Plan {
+    planner: Running,
+    run: Run,
+    /// The event when the plan began.
+    event: Json,
+}
+
+struct Run {
+    workflow: Rc<Workflow>,
+    answers: Answers,
     phases: Vec<Phase>,
     /// How often each step was done.
     times: Vec<u32>,
     running: Vec<Running>,
-    /// The undo targets of the steps that have run, with their inputs. A step that a fork has inherited has no input.
-    undo: Vec<(String, Option<Json>)>,
+    plans: Vec<Plan>,
+    undo: UndoList,
     /// The steps that are left out because another one failed, each with the failed step.
     skipped: Vec<(usize, usize)>,
     /// True if a step has a time limit. The host counts from the latest start, so each start is noted then.
@@ -52,47 +52,148 @@ pub fn run(
     event: Json,
     performer: &mut impl Performer,
 ) -> Result<Json, String> {
-    let mut performer = Stopping::new(performer, workflow);
-    let mut run = Run::new(workflow, event, &mut performer);
-    match (run.steps(), &workflow.stop) {
+    let performer = &mut Stopping::new(performer, workflow);
+    let mut run = Run::new(workflow.clone(), event.clone());
+    match (run.steps(performer), &workflow.stop) {
         (_, Some(stop)) => {
-            run.reverse();
+            run.reverse(performer);
             Err(stop.why.clone() + &performer.undone)
         }
-        (Ok(()), None) => Ok(run.answer()),
-        (Err(why), None) => Err(why + &run.reverse()),
+        (Ok(()), None) => {
+            if let Some(changed) = changes(&event, run.answers.event()) {
+                performer.pass_on(changed);
+            }
+            Ok(run.answer())
+        }
+        (Err(why), None) => {
+            run.reverse(performer);
+            Err(why + &performer.undone)
+        }
     }
 }
 
-impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
-    fn new(workflow: &'a Workflow, event: Json, performer: &'a mut Stopping<'p, P>) -> Self {
-        let steps = workflow.steps.len();
+impl Run {
+    fn new(workflow: Workflow, event: Json) -> Self {
+        let (steps, workflow) = (workflow.steps.len(), Rc::new(workflow));
         Self {
-            workflow,
-            performer,
-            answers: Answers {
-                workflow,
-                known: Map::from_iter([(EVENT.to_owned(), event)]),
-                work: BTreeMap::new(),
-                approvals: Approvals::default(),
-            },
+            answers: Answers::new(workflow.clone(), event),
             phases: vec![Phase::Waiting; steps],
             times: vec![0; steps],
             running: Vec::new(),
-            undo: Vec::new(),
+            plans: Vec::new(),
+            undo: UndoList::default(),
             skipped: Vec::new(),
             has_limits: workflow.steps.iter().any(|step| step.within.is_some()),
+            workflow,
         }
     }
 
-    fn steps(&mut self) -> Result<(), String> {
+    fn steps(&mut self, performer: &mut Stopping<impl Performer>) -> Result<(), String> {
         loop {
-            while self.begin_next()? {}
-            if self.running.is_empty() {
+            if self.advance(false, performer)? {
+                continue;
+            }
+            // The whole run stands still while a tool asks people, so such a step lets the other branches go first.
+            let is_working = self
+                .all_running()
+                .iter()
+                .any(|running| running.is_working());
+            if !is_working && self.advance(true, performer)? {
+                continue;
+            }
+            if self.is_over() {
                 return self.check_complete();
             }
-            self.end_some()?;
+            Running::wait(&mut self.all_running(), performer)?;
         }
+    }
+
+    /// The running steps, also those of plans.
+    fn all_running(&mut self) -> Vec<&mut Running> {
+        let planned = self
+            .plans
+            .iter_mut()
+            .flat_map(|plan| plan.run.all_running());
+        self.running.iter_mut().chain(planned).collect()
+    }
+
+    fn is_over(&self) -> bool {
+        self.running.is_empty() && self.plans.is_empty() && self.next_ready(true).is_none()
+    }
+
+    /// Does one thing that needs no waiting for tasks. Returns false if there is none.
+    fn advance(
+        &mut self,
+        may_ask: bool,
+        performer: &mut Stopping<impl Performer>,
+    ) -> Result<bool, String> {
+        for running in &mut self.running {
+            self.undo.note(running, &self.answers);
+        }
+        // Nothing begins after a known failure.
+        if let Some(failed) = self.running.iter().position(Running::has_failed) {
+            let running = self.running.remove(failed);
+            return self.end(running, performer).map(|()| true);
+        }
+        if self.advance_plans(may_ask, performer)? {
+            return Ok(true);
+        }
+        if let Some(running) = self
+            .running
+            .iter_mut()
+            .find(|running| running.can_proceed())
+        {
+            running.proceed(&self.answers, self.has_limits, performer);
+            return Ok(true);
+        }
+        if let Some(place) = self.next_ready(may_ask) {
+            return self.consider(place, performer).map(|()| true);
+        }
+        let Some(over) = self
+            .running
+            .iter()
+            .position(|running| running.missing() == 0)
+        else {
+            return Ok(false);
+        };
+        let running = self.running.remove(over);
+        self.end(running, performer).map(|()| true)
+    }
+
+    fn advance_plans(
+        &mut self,
+        may_ask: bool,
+        performer: &mut Stopping<impl Performer>,
+    ) -> Result<bool, String> {
+        let mut plans = self.plans.iter_mut().enumerate();
+        let (index, result) = loop {
+            let Some((index, Plan { run, .. })) = plans.next() else {
+                return Ok(false);
+            };
+            match run.advance(may_ask, performer) {
+                Ok(true) => return Ok(true),
+                Ok(false) if run.is_over() => break (index, run.check_complete()),
+                Ok(false) => {}
+                Err(why) => break (index, Err(why)),
+            }
+        };
+        let Plan {
+            planner,
+            mut run,
+            event,
+        } = self.plans.remove(index);
+        run.cancel(performer);
+        self.undo.adopt(std::mem::take(&mut run.undo), planner.by);
+        let correction = Correction {
+            shown: event,
+            changed: run.answers.event().clone(),
+            origins: vec![Origin::whole(EVENT)],
+        };
+        match result.and_then(|()| correction.apply(&mut self.answers.known)) {
+            Ok(()) => self.succeed(&planner, run.answer(), performer)?,
+            Err(why) => self.fail(planner.by, planner.place, &why, performer)?,
+        }
+        Ok(true)
     }
 
     /// Checks that no step was left out.
@@ -114,97 +215,55 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
         found.cloned().unwrap_or_default()
     }
 
-    /// Begins the first step that can begin. Returns false if no step can.
-    fn begin_next(&mut self) -> Result<bool, String> {
-        let is_ready = |place: &usize| {
-            let is_waiting = self.phases.get(*place) == Some(&Phase::Waiting);
-            let has_ended = |other: &usize| self.phases.get(*other) == Some(&Phase::Ended);
-            is_waiting
-                && !self.workflow.is_alternative(*place)
-                && self.workflow.before(*place).iter().all(has_ended)
+    /// The first step that can begin.
+    fn next_ready(&self, may_ask: bool) -> Option<usize> {
+        let has_ended = |other: &usize| self.phases.get(*other) == Some(&Phase::Ended);
+        let is_ready = |(place, step): (usize, &Step)| {
+            self.phases.get(place) == Some(&Phase::Waiting)
+                && !self.workflow.is_alternative(place)
+                && self.workflow.before(place).iter().all(has_ended)
+                && (may_ask || !self.workflow.team.has_asking_tool(step))
         };
-        let Some(place) = (0..self.workflow.steps.len()).find(is_ready) else {
-            return Ok(false);
-        };
-        let Some(step) = self.workflow.steps.get(place) else {
-            return Ok(false);
-        };
-        match step.condition.as_ref().map(|test| self.answers.holds(test)) {
-            Some(Ok(false)) => self.end_step(place),
-            Some(Err(why)) => self.fail(place, place, &why)?,
-            Some(Ok(true)) | None => self.begin(place, place)?,
+        self.workflow.steps.iter().enumerate().position(is_ready)
+    }
+
+    /// Begins a step, or skips it.
+    fn consider(
+        &mut self,
+        place: usize,
+        performer: &mut Stopping<impl Performer>,
+    ) -> Result<(), String> {
+        match self.answers.is_wanted(place) {
+            Ok(true) => self.begin(place, place, performer),
+            Ok(false) => {
+                self.answers.remove(place);
+                self.end_step(place);
+                Ok(())
+            }
+            Err(why) => self.fail(place, place, &why, performer),
         }
-        Ok(true)
     }
 
     /// Lets the step `by` perform the step `place`.
-    fn begin(&mut self, by: usize, place: usize) -> Result<(), String> {
+    fn begin(
+        &mut self,
+        by: usize,
+        place: usize,
+        performer: &mut Stopping<impl Performer>,
+    ) -> Result<(), String> {
         let Some(step) = self.workflow.steps.get(by) else {
             return Ok(());
         };
-        self.set(place, Phase::Running);
-        let mut parts = match self.answers.parts(step, place, self.performer) {
-            Ok(parts) => parts,
-            Err(why) => return self.fail(by, place, &why),
-        };
-        let started_ms = match self.has_limits {
-            true => self.performer.now_ms(),
-            false => 0,
-        };
-        let topics = parts
-            .iter()
-            .filter_map(|part| match Target::of(&part.target) {
-                Target::Topic(topic) => Some(TaskEvent {
-                    topic,
-                    to: part.to.as_deref(),
-                    data: part.input.clone(),
-                }),
-                Target::Tool(_) | Target::Proof(_) => None,
-            });
-        let topics: Vec<TaskEvent<'_>> = topics.collect();
-        let started = match topics.is_empty() {
-            true => Ok(Vec::new()),
-            false => self.performer.start(&topics),
-        };
-        let mut tasks = started.clone().unwrap_or_default().into_iter();
-        for part in &mut parts {
-            match (Target::of(&part.target), &started) {
-                (Target::Tool(tool), Ok(_)) => {
-                    let answer = self.performer.call(tool, &part.input);
-                    part.outcome = answer.map_or_else(Outcome::Failed, Outcome::Done);
-                }
-                (Target::Proof(proven), Ok(_)) => {
-                    part.outcome = self
-                        .prove(proven)
-                        .map_or_else(Outcome::Failed, Outcome::Done);
-                }
-                (_, Err(why)) => part.outcome = Outcome::Failed(why.clone()),
-                (Target::Topic(_), Ok(_)) => part.task = tasks.next(),
+        match self.answers.parts(step, place, performer) {
+            Ok(parts) => {
+                let mut running = Running::new(step.clone(), (by, place), parts);
+                running.proceed(&self.answers, self.has_limits, performer);
+                self.running.push(running);
+                self.set(place, Phase::Running);
+                Ok(())
             }
-            // A tool that failed has changed nothing. An agent may have done a part of its work.
-            let may_have_effect = part.task.is_some() || matches!(part.outcome, Outcome::Done(_));
-            if let Some(undo) = step.undo.as_ref().filter(|_| may_have_effect) {
-                let input = self.performer.made_last_call().then(|| part.input.clone());
-                self.undo.push((undo.clone(), input));
-            }
+            Err(why) => self.fail(by, place, &why, performer),
         }
-        self.running.push(Running {
-            by,
-            place,
-            parts,
-            started_ms,
-        });
-        Ok(())
-    }
-
-    /// Runs the tasks of a step again. The answer is the proven one, so the next step gets it.
-    fn prove(&mut self, step: &str) -> Result<Json, String> {
-        let work = self.answers.work.get(step);
-        let Some(Work { tasks, answer }) = work.filter(|work| !work.tasks.is_empty()) else {
-            return Err(format!("no agent has done {step}, so it cannot be proven"));
-        };
-        self.performer.prove(tasks)?;
-        Ok(answer.clone())
     }
 
     fn set(&mut self, place: usize, phase: Phase) {
@@ -213,204 +272,124 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
         }
     }
 
-    /// Ends a step and its alternative.
+    /// Ends a step and its alternatives.
     fn end_step(&mut self, place: usize) {
         self.set(place, Phase::Ended);
-        let (skipped, rest) = std::mem::take(&mut self.skipped)
-            .into_iter()
-            .partition(|(failed, _)| *failed == place);
-        self.skipped = rest;
-        let skipped: Vec<(usize, usize)> = skipped;
-        skipped.iter().for_each(|(_, other)| self.end_step(*other));
-        let other = self.workflow.steps.get(place);
-        let other = other.and_then(|step| step.otherwise.as_ref());
-        if let Some(other) = other.and_then(|other| self.workflow.place(other)) {
+        let skipped = self.skipped.extract_if(.., |(failed, _)| *failed == place);
+        for (_, other) in Vec::from_iter(skipped) {
+            self.answers.remove(other);
+            self.end_step(other);
+        }
+        if let Some(other) = self.workflow.alternative(place) {
             self.end_step(other);
         }
     }
 
-    /// Waits until at least one step has ended, and continues after it.
-    fn end_some(&mut self) -> Result<(), String> {
-        let need = self.running.iter().map(|running| self.missing(running));
-        if let Some(need @ 1..) = need.min() {
-            self.wait(need)?;
-        }
-        let is_over = |running: &Running| self.missing(running) == 0;
-        let Some(first) = self.running.iter().position(is_over) else {
-            return Ok(());
-        };
-        let running = self.running.remove(first);
-        self.end(running)
-    }
-
-    /// The number of tasks that still have to end before the answer of a step can be known.
-    fn missing(&self, running: &Running) -> usize {
-        let outcome = |part: &Part| (part.outcome.clone(), part.weight);
-        let outcomes: Vec<_> = running.parts.iter().map(outcome).collect();
-        self.take(running.by).missing(&outcomes)
-    }
-
-    fn take(&self, place: usize) -> &Take {
-        let take = self
-            .workflow
-            .steps
-            .get(place)
-            .and_then(|step| step.take.as_ref());
-        take.unwrap_or(&Take::All)
-    }
-
-    /// Waits until so many of the open tasks have ended. After the time of a step, its open tasks have failed.
-    fn wait(&mut self, need: usize) -> Result<(), String> {
-        let limit = |running: &Running| {
-            let within = self.workflow.steps.get(running.by)?.within?;
-            Some((running.started_ms + within.ms(), within))
-        };
-        let deadline = self
-            .running
-            .iter()
-            .filter_map(limit)
-            .map(|(at, _)| at)
-            .min();
-        let last = self.running.iter().map(|running| running.started_ms).max();
-        let within = deadline.map(|deadline| deadline.saturating_sub(last.unwrap_or_default()));
-        let is_open = |part: &&Part| part.outcome == Outcome::Open;
-        let open = self
-            .running
-            .iter()
-            .flat_map(|running| &running.parts)
-            .filter(is_open);
-        let tasks: Vec<String> = open.filter_map(|part| part.task.clone()).collect();
-        let outcomes = self.performer.wait(&tasks, need, within)?;
-        let ended = outcomes
-            .iter()
-            .filter(|outcome| **outcome != Outcome::Open)
-            .count();
-        let mut outcomes = outcomes.into_iter();
-        for running in &mut self.running {
-            let step = self.workflow.steps.get(running.by);
-            let within = step.and_then(|step| step.within);
-            let is_late = |within: crate::step::Period| {
-                ended < need && Some(running.started_ms + within.ms()) <= deadline
-            };
-            let late = within.filter(|within| is_late(*within));
-            for part in running
-                .parts
-                .iter_mut()
-                .filter(|part| part.outcome == Outcome::Open)
-            {
-                part.outcome = match (outcomes.next(), late) {
-                    (Some(Outcome::Open) | None, Some(within)) => {
-                        self.performer.cancel(part.task.as_slice());
-                        Outcome::Failed(format!("it took longer than {within}"))
-                    }
-                    (outcome, _) => outcome.unwrap_or(Outcome::Open),
-                };
-            }
-        }
-        Ok(())
-    }
-
-    fn end(&mut self, running: Running) -> Result<(), String> {
-        let Running {
-            by, place, parts, ..
-        } = running;
-        let Some(step) = self.workflow.steps.get(by) else {
-            return Ok(());
-        };
-        let is_open = |part: &&Part| part.outcome == Outcome::Open;
-        let open: Vec<String> = parts
-            .iter()
-            .filter(is_open)
-            .filter_map(|part| part.task.clone())
-            .collect();
+    fn end(
+        &mut self,
+        running: Running,
+        performer: &mut Stopping<impl Performer>,
+    ) -> Result<(), String> {
+        let open = Vec::from_iter(running.open_tasks());
         if !open.is_empty() {
-            self.performer.cancel(&open);
+            performer.cancel(&open);
         }
-        let is_done = |part: &&Part| matches!(part.outcome, Outcome::Done(_));
-        let done = parts
+        let answer = running.answer().and_then(|answer| {
+            let corrections: Vec<_> = running.parts.iter().filter_map(Part::correction).collect();
+            self.answers
+                .correct(running.by, running.place, &answer, &corrections)?;
+            Ok(answer)
+        });
+        let planned = match (answer, &running.step.plan) {
+            (Ok(answer), None) => return self.succeed(&running, answer, performer),
+            (Ok(answer), Some(allowed)) => Workflow::planned(&answer, allowed),
+            (Err(why), _) => Err(why),
+        };
+        match planned {
+            Ok(workflow) => {
+                let (team, event) = (self.workflow.team.clone(), self.answers.event().clone());
+                let mut run = Run::new(Workflow { team, ..workflow }, event.clone());
+                run.has_limits |= self.has_limits;
+                self.plans.push(Plan {
+                    planner: running,
+                    run,
+                    event,
+                });
+                Ok(())
+            }
+            Err(why) => self.fail(running.by, running.place, &why, performer),
+        }
+    }
+
+    fn succeed(
+        &mut self,
+        running: &Running,
+        answer: Json,
+        performer: &mut Stopping<impl Performer>,
+    ) -> Result<(), String> {
+        let is_done =
+            |part: &&Part| matches!(part.outcome, Outcome::Done(_)) && !part.is_question();
+        let tasks = running
+            .parts
             .iter()
             .filter(is_done)
             .filter_map(|part| part.task.clone());
-        let tasks: Vec<String> = done.collect();
-        let replaced = self.workflow.steps.get(place);
-        let names = [replaced.unwrap_or(step).name(), step.name()];
-        let corrections: Vec<_> = parts.iter().filter_map(Part::correction).collect();
-        let outcomes: Vec<_> = parts.into_iter().map(Part::signed).collect();
-        let answer = self.take(by).answer(&outcomes).map(|answer| match answer {
-            Json::Array(mut answers) if !step.has_several() => answers.pop().unwrap_or_default(),
-            answer => answer,
-        });
-        let answer = answer.and_then(|answer| {
-            let Answers {
-                approvals, known, ..
-            } = &mut self.answers;
-            approvals.add(names, &answer, &corrections, known)?;
-            Ok(answer)
-        });
-        let answer = answer.and_then(|answer| match &step.plan {
-            Some(allowed) => self.follow(&answer, allowed),
-            None => Ok(answer),
-        });
-        let answer = match answer {
-            Ok(answer) => answer,
-            Err(why) => return self.fail(by, place, &why),
+        let is_good = running
+            .step
+            .until
+            .as_ref()
+            .is_none_or(|until| until.holds(&answer));
+        let work = Work {
+            tasks: tasks.collect(),
+            answer,
         };
-        let work = Work { tasks, answer };
-        self.answers.add(names, &work);
-        let answer = work.answer;
-        match &step.until {
-            Some(until) if !until.holds(&answer) => self.go_back(step, (by, place)),
-            _ => {
-                self.end_step(place);
-                Ok(())
-            }
+        self.answers.add(running.by, running.place, &work);
+        if !is_good {
+            return self.go_back(running, performer);
         }
-    }
-
-    /// Does the steps in an answer, and returns their answer.
-    fn follow(&mut self, plan: &Json, allowed: &Names) -> Result<Json, String> {
-        let workflow = Workflow::planned(plan, allowed)?;
-        let event = self.answers.known.get(EVENT).cloned().unwrap_or_default();
-        let mut run = Run::new(&workflow, event, &mut *self.performer);
-        match run.steps() {
-            Ok(()) => {
-                let answer = run.answer();
-                let undo = std::mem::take(&mut run.undo);
-                self.undo.extend(undo);
-                Ok(answer)
-            }
-            Err(why) => Err(why + &run.reverse()),
-        }
+        self.end_step(running.place);
+        Ok(())
     }
 
     /// Lets another step replace the failed one, or ends the workflow.
-    fn fail(&mut self, by: usize, place: usize, why: &str) -> Result<(), String> {
-        let step = self.workflow.steps.get(by);
-        let failed = || format!("{}: {why}", step.map_or("", Step::name));
-        let other = step.and_then(|step| step.otherwise.as_ref());
-        let Some(other) = other.and_then(|other| self.workflow.place(other)) else {
-            return Err(failed());
+    fn fail(
+        &mut self,
+        by: usize,
+        place: usize,
+        why: &str,
+        performer: &mut Stopping<impl Performer>,
+    ) -> Result<(), String> {
+        let failed = format!("{}: {why}", self.workflow.name(by));
+        let Some(other) = self.workflow.alternative(by) else {
+            return Err(failed);
         };
-        let condition = self.workflow.steps.get(other);
-        let condition = condition.and_then(|other| other.condition.as_ref());
-        if !condition.map_or(Ok(true), |test| self.answers.holds(test))? {
-            return Err(failed());
+        if !self.answers.is_wanted(other)? || !self.undo.replace(by, performer) {
+            return Err(failed);
         }
         // The steps between the two must not be done, such as a payment after a refused approval.
         for between in place + 1..other {
             let is_waiting = self.phases.get(between) == Some(&Phase::Waiting);
-            if is_waiting && !self.workflow.is_alternative(between) && self.leads_to(place, between)
+            if is_waiting
+                && !self.workflow.is_alternative(between)
+                && self.workflow.leads_to(place, between)
             {
                 self.set(between, Phase::Running);
                 self.skipped.push((place, between));
             }
         }
-        self.begin(other, place)
+        self.begin(other, place, performer)
     }
 
     /// Repeats the steps between an earlier one and this one. Other branches are not repeated.
-    fn go_back(&mut self, step: &Step, (by, place): (usize, usize)) -> Result<(), String> {
-        let count = self.times.get_mut(place).map_or(0, |times| {
+    fn go_back(
+        &mut self,
+        running: &Running,
+        performer: &mut Stopping<impl Performer>,
+    ) -> Result<(), String> {
+        let Running {
+            step, by, place, ..
+        } = running;
+        let count = self.times.get_mut(*place).map_or(0, |times| {
             *times += 1;
             *times
         });
@@ -418,85 +397,46 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
             let until = step.until.as_ref().map(ToString::to_string);
             let until = until.unwrap_or_default();
             let why = format!("`{until}` does not hold after {count} attempts");
-            return self.fail(by, place, &why);
+            return self.fail(*by, *place, &why, performer);
         }
         let back = step
             .back
             .as_ref()
             .and_then(|back| self.workflow.place(back));
-        let back = back.unwrap_or(place);
-        for other in back..=place {
-            if self.leads_to(back, other) && self.leads_to(other, place) {
+        let back = back.unwrap_or(*place);
+        for other in back..=*place {
+            if self.workflow.leads_to(back, other) && self.workflow.leads_to(other, *place) {
                 self.set(other, Phase::Waiting);
             }
+        }
+        // The next round may not need the alternative that has made this one leave out steps.
+        for (_, other) in Vec::from_iter(self.skipped.extract_if(.., |(failed, _)| failed == place))
+        {
+            self.set(other, Phase::Waiting);
         }
         Ok(())
     }
 
-    /// Whether a step has to end before another one begins, or is the same one.
-    fn leads_to(&self, first: usize, last: usize) -> bool {
-        let mut before = vec![last];
-        while let Some(place) = before.pop() {
-            if place == first {
-                return true;
-            }
-            before.extend(
-                self.workflow
-                    .before(place)
-                    .into_iter()
-                    .filter(|other| *other < place),
-            );
+    /// Cancels all open tasks, and takes over what the plans have to undo.
+    fn cancel(&mut self, performer: &mut Stopping<impl Performer>) {
+        for running in &mut self.running {
+            self.undo.note(running, &self.answers);
         }
-        false
-    }
-
-    /// Undoes the steps that have begun, the last one first. Returns what became of them, as an addition to the reason.
-    fn reverse(&mut self) -> String {
-        let running = self.running.iter().flat_map(|running| &running.parts);
-        let open = running.filter(|part| part.outcome == Outcome::Open);
-        let open: Vec<String> = open.filter_map(|part| part.task.clone()).collect();
+        let open = Vec::from_iter(self.running.iter().flat_map(Running::open_tasks));
         if !open.is_empty() {
-            self.performer.cancel(&open);
+            performer.cancel(&open);
         }
-        let mut report = String::new();
-        let mut undone_by = Vec::new();
-        self.performer.is_undoing = true;
-        while let Some((target, input)) = self.undo.pop() {
-            let Some(input) = input else {
-                report += &format!(
-                    "; {target} was not called, because its step began in the original flow"
-                );
-                continue;
-            };
-            let undone = match Target::of(&target) {
-                Target::Tool(tool) => self.performer.call(tool, &input).map(drop),
-                Target::Topic(topic) => self.emit(topic, input),
-                Target::Proof(_) => Ok(()),
-            };
-            match undone {
-                Ok(()) => undone_by.push(target),
-                Err(why) => report += &format!("; {target} could not undo a step: {why}"),
-            }
+        for Plan {
+            planner, mut run, ..
+        } in std::mem::take(&mut self.plans)
+        {
+            run.cancel(performer);
+            self.undo.adopt(run.undo, planner.by);
         }
-        self.performer.is_undoing = false;
-        if !undone_by.is_empty() {
-            report += &format!("; undone by {}", undone_by.join(", "));
-        }
-        self.performer.undone += &report;
-        report
     }
 
-    fn emit(&mut self, topic: &str, input: Json) -> Result<(), String> {
-        let tasks = self.performer.start(&[TaskEvent {
-            topic,
-            to: None,
-            data: input,
-        }])?;
-        let outcomes = self.performer.wait(&tasks, tasks.len(), None)?;
-        let failure = outcomes.into_iter().find_map(|outcome| match outcome {
-            Outcome::Failed(why) => Some(why),
-            _ => None,
-        });
-        failure.map_or(Ok(()), Err)
+    fn reverse(&mut self, performer: &mut Stopping<impl Performer>) {
+        self.cancel(performer);
+        self.undo.reverse(performer);
     }
 }

@@ -3,6 +3,7 @@
 use crate::condition::Test;
 use crate::recipient::Recipient;
 use crate::take::Take;
+use crate::team::Team;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +33,9 @@ pub struct Workflow {
     /// In a fork, the number of calls whose steps belong to the original flow, and are never undone. They count as in [`Stop::after`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inherited: Option<usize>,
+    /// What it knows about its targets.
+    #[serde(default, skip_serializing_if = "Team::is_empty")]
+    pub team: Team,
 }
 
 /// Where and why a run stops.
@@ -54,10 +58,15 @@ pub struct Step {
     #[cfg_attr(feature = "schema", schemars(extend("minItems" = 1)))]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["writer", ["clerk", "auditor"]])))]
     pub targets: Names,
-    /// A topic or a tool that reverses the step if a later one fails. It gets the same input.
+    /// A topic or a tool that reverses the step if the workflow fails, or before `else` replaces the step. It gets the same input.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["shop/charge"])))]
     pub undo: Option<String>,
+    /// Another input for `undo`: paths as in `with`, which can also lead into the answer of this step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("minItems" = 1)))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["event", ["event.order"]])))]
+    pub undo_with: Option<Names>,
     /// The name of the answer. Without it, the last word of `do`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["vote"])))]
@@ -77,7 +86,7 @@ pub struct Step {
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["plan", ["left", "right"]])))]
     pub after: Option<Names>,
     /// The step is skipped unless this [condition](rules.md#conditions) holds. It fails if the event has no such
-    /// field.
+    /// field. A step that asks people also fails if an earlier answer has none.
     #[serde(rename = "if", default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["event.amount > 1000"])))]
@@ -112,6 +121,9 @@ pub struct Step {
     #[cfg_attr(feature = "schema", schemars(extend("default" = "all")))]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["2 of ok = true", "min price"])))]
     pub take: Option<Take>,
+    /// Lets `take` go on without the parts that have [failed](reference/workflows.md#votes).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
     /// The number of votes of an agent or target in `N of CONDITION` and `most PATH`. The others have one vote.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = [{ "auditor": 2 }])))]
@@ -227,6 +239,7 @@ impl Step {
         Self {
             targets: Names::One(target),
             undo: None,
+            undo_with: None,
             name: None,
             with: None,
             input: None,
@@ -238,6 +251,7 @@ impl Step {
             each: None,
             to: None,
             take: None,
+            partial: false,
             weights: BTreeMap::new(),
             plan: None,
             within: None,
@@ -263,13 +277,19 @@ impl Step {
         weight.map_or(1, |weight| weight.get().into())
     }
 
-    /// Checks that `take` and `weights` fit the targets.
-    fn check_vote(&self) -> Result<(), String> {
+    /// Checks that the keys of the step fit together.
+    fn check_keys(&self) -> Result<(), String> {
         let is_vote = matches!(self.take, Some(Take::Agree(..) | Take::Most(_)));
         if !self.weights.is_empty() && !is_vote {
             return Err(
                 "`weights` needs a vote: take = \"N of CONDITION\" or \"most PATH\"".to_owned(),
             );
+        }
+        if self.partial && !self.has_several() {
+            return Err("`partial` needs `each`, a list of targets, or to = \"all\"".to_owned());
+        }
+        if self.undo_with.is_some() && self.undo.is_none() {
+            return Err("`undo_with` needs `undo`".to_owned());
         }
         let is_target = |name: &&String| self.targets.iter().any(|target| target == *name);
         let stranger = self.weights.keys().find(|name| !is_target(name));
@@ -291,6 +311,12 @@ impl Step {
             )),
             (false, _) => Ok(()),
         }
+    }
+
+    /// The paths in `with`, `undo_with` and `each`.
+    pub fn paths(&self) -> impl Iterator<Item = &String> {
+        let inputs = self.with.iter().chain(&self.undo_with);
+        inputs.flat_map(Names::iter).chain(&self.each)
     }
 
     /// True if the step has a list of answers.
@@ -330,6 +356,42 @@ impl Workflow {
         let name = self.steps.get(place).map(Step::name);
         let mut others = self.steps.iter();
         others.any(|other| other.otherwise.is_some() && other.otherwise.as_deref() == name)
+    }
+
+    pub(crate) fn name(&self, place: usize) -> &str {
+        self.steps.get(place).map_or("", Step::name)
+    }
+
+    /// The step that replaces this one if it fails.
+    #[must_use]
+    pub fn alternative(&self, place: usize) -> Option<usize> {
+        self.place(self.steps.get(place)?.otherwise.as_ref()?)
+    }
+
+    /// Whether a step has to end before another one begins, or is the same one.
+    #[must_use]
+    pub fn leads_to(&self, first: usize, last: usize) -> bool {
+        let mut open = BTreeSet::from([last]);
+        while let Some(place) = open.pop_last() {
+            if place == first {
+                return true;
+            }
+            open.extend(
+                self.before(place)
+                    .into_iter()
+                    .filter(|other| *other < place),
+            );
+        }
+        false
+    }
+
+    /// True if two steps can run at the same time.
+    #[must_use]
+    pub fn has_branches(&self) -> bool {
+        let places = || (0..self.steps.len()).filter(|place| !self.is_alternative(*place));
+        places()
+            .zip(places().skip(1))
+            .any(|(first, next)| !self.leads_to(first, next))
     }
 
     /// The steps after which a step begins.
@@ -384,7 +446,7 @@ impl Workflow {
                 Some(Recipient::At(path)) => Some(path),
                 _ => None,
             };
-            let paths = step.with.iter().flat_map(Names::iter).chain(&step.each);
+            let paths = step.paths();
             if let Some(path) = recipient.filter(|path| {
                 let first = path.split('.').next().unwrap_or_default();
                 first != EVENT && self.place(first).is_none()
@@ -426,7 +488,7 @@ impl Workflow {
             {
                 return wrong(format!("`times` must be from 1 to {TIMES_MAX}"));
             }
-            if let Some(Names::Many(paths)) = &step.with {
+            for paths in step.with.iter().chain(&step.undo_with) {
                 let mut last_words = BTreeSet::new();
                 let mut words = paths.iter().map(|path| path.rsplit('.').next());
                 if let Some(twice) = words.find(|word| !last_words.insert(*word)) {
@@ -436,7 +498,7 @@ impl Workflow {
                     ));
                 }
             }
-            step.check_vote().or_else(wrong)?;
+            step.check_keys().or_else(wrong)?;
             if step.input.is_some() && step.with.is_some() {
                 return wrong("`input` replaces `with`; remove one of them".to_owned());
             }

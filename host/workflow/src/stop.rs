@@ -80,6 +80,22 @@ impl<P: Performer> Performer for Stopping<'_, P> {
         self.performer.cancel(tasks);
     }
 
+    fn ask(&mut self, people: &str, input: &Json) -> Result<String, String> {
+        self.spend(1)?.ask(people, input)
+    }
+
+    fn changes(&mut self, task: &str) -> Option<Json> {
+        self.performer.changes(task)
+    }
+
+    fn pass_on(&mut self, changes: Json) {
+        self.performer.pass_on(changes);
+    }
+
+    fn warn(&mut self, text: &str) {
+        self.performer.warn(text);
+    }
+
     fn now_ms(&mut self) -> u64 {
         self.performer.now_ms()
     }

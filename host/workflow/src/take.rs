@@ -1,7 +1,10 @@
 //! How several answers of a step become one.
 
+use crate::answers::Part;
 use crate::condition::Test;
-use serde_json::{Map, Value as Json, json};
+use crate::step::Step;
+use crate::sum::sum;
+use serde_json::{Map, Number, Value as Json};
 use std::fmt;
 use std::str::FromStr;
 
@@ -91,21 +94,23 @@ pub(crate) fn at<'a>(value: &'a Json, path: &str) -> Option<&'a Json> {
     })
 }
 
-fn number(answer: &Json, path: &str) -> Result<f64, String> {
-    let found = at(answer, path).and_then(Json::as_f64);
-    found.ok_or_else(|| format!("an answer has no number at {path:?}"))
+/// An answer in which a whole text such as `7` is a number. Only comparisons and sums read it in this way.
+pub(crate) fn with_numbers(answer: &Json) -> Json {
+    match answer {
+        Json::String(text) => {
+            serde_json::from_str(text).map_or_else(|_| answer.clone(), Json::Number)
+        }
+        Json::Array(answers) => answers.iter().map(with_numbers).collect(),
+        _ => answer.clone(),
+    }
 }
 
-/// A number as JSON, without a fraction if it has none.
-fn as_json(number: f64) -> Json {
-    #[expect(
-        clippy::cast_possible_truncation,
-        reason = "the number has no fraction, and a float holds it exactly"
-    )]
-    match number.fract() == 0.0 && number.abs() < 9e15 {
-        true => json!(number as i64),
-        false => json!(number),
-    }
+fn number(answer: &Json, path: &str) -> Result<Number, String> {
+    let answer = with_numbers(answer);
+    let found = at(&answer, path).and_then(Json::as_number);
+    found
+        .cloned()
+        .ok_or_else(|| format!("an answer has no number at {path:?}"))
 }
 
 /// The fewest of these weights that add up to `votes`. After them, each further vote counts as one.
@@ -149,18 +154,56 @@ impl Take {
         }
     }
 
-    /// The fewest answers with which a step can succeed, if some of them have these weights. `None` if it needs all of them.
-    pub(crate) fn enough(&self, weights: impl IntoIterator<Item = usize>) -> Option<usize> {
+    pub(crate) const fn is_vote(&self) -> bool {
+        matches!(
+            self,
+            Self::Agree(..) | Self::Most(_) | Self::Least(_) | Self::Greatest(_)
+        )
+    }
+
+    /// True if one failed part fails the step. Bidders may drop out, but the items of a list may not.
+    const fn needs_all(&self, step: &Step) -> bool {
+        !step.partial
+            && match self {
+                Self::All | Self::Sum(_) | Self::Merge => true,
+                Self::Least(_) | Self::Greatest(_) => step.each.is_some(),
+                Self::First(_) | Self::Agree(..) | Self::Most(_) => false,
+            }
+    }
+
+    /// True if no further part may begin, because the step has failed or has the answers that it wants.
+    pub(crate) fn is_settled(&self, parts: &[Part], step: &Step) -> bool {
+        let outcomes = || Vec::from_iter(parts.iter().map(Part::signed));
         match self {
-            Self::All => None,
+            Self::First(_) => self.missing(&outcomes()) == 0,
+            Self::Agree(..) => {
+                self.missing(&outcomes()) == 0 && self.answer(&outcomes(), step).is_err()
+            }
+            _ => {
+                self.needs_all(step)
+                    && parts
+                        .iter()
+                        .any(|part| matches!(part.outcome, Outcome::Failed(_)))
+            }
+        }
+    }
+
+    /// The fewest answers with which a step can succeed. `None` if it needs all of them.
+    pub(crate) fn enough(&self, step: &Step) -> Option<usize> {
+        let weights = step.weights.values().map(|weight| weight.get().into());
+        match self {
+            _ if self.needs_all(step) => None,
             Self::First(count) | Self::Agree(count, _) => Some(fewest(weights, *count)),
-            Self::Most(_) | Self::Least(_) | Self::Greatest(_) => Some(1),
-            Self::Sum(_) | Self::Merge => Some(0),
+            _ => Some(1),
         }
     }
 
     /// The answer of a step, when no task is missing.
-    pub(crate) fn answer(&self, outcomes: &[(Outcome, usize)]) -> Result<Json, String> {
+    pub(crate) fn answer(
+        &self,
+        outcomes: &[(Outcome, usize)],
+        step: &Step,
+    ) -> Result<Json, String> {
         let failure = outcomes.iter().find_map(|(outcome, _)| match outcome {
             Outcome::Failed(why) => Some(why.clone()),
             _ => None,
@@ -171,11 +214,12 @@ impl Take {
                 .clone()
                 .unwrap_or_else(|| "it has no answers".to_owned())
         };
+        let is_counted = matches!(self, Self::First(_) | Self::Agree(..));
+        if failure.is_some() && !is_counted && (self.needs_all(step) || all.is_empty()) {
+            return Err(nothing());
+        }
         match self {
-            Self::All => match failure {
-                Some(why) => Err(why),
-                None => Ok(all.into_iter().cloned().collect()),
-            },
+            Self::All => Ok(all.into_iter().cloned().collect()),
             Self::First(count) if all.len() >= *count => {
                 Ok(all.into_iter().take(*count).cloned().collect())
             }
@@ -208,24 +252,16 @@ impl Take {
                 }
             }
             Self::Most(path) => {
-                let value = |answer: &Json| at(answer, path).cloned();
-                let mut best: Option<(usize, &Json)> = None;
-                if !all.is_empty() && all.iter().all(|answer| value(answer).is_none()) {
-                    return Err(format!("no answer has {path:?}"));
-                }
-                for answer in &all {
-                    let count = votes(outcomes, |other| value(other) == value(answer));
-                    if best.is_none_or(|(most, _)| count > most) {
-                        best = Some((count, answer));
-                    }
-                }
-                best.map(|(_, answer)| answer.clone()).ok_or_else(nothing)
+                let winner = most(outcomes, path, step.partial);
+                winner.map_err(|why| {
+                    failure.map_or_else(|| why.clone(), |cause| format!("{why}: {cause}"))
+                })
             }
             Self::Least(path) | Self::Greatest(path) => {
                 let is_least = matches!(self, Self::Least(_));
                 let mut best: Option<(f64, &Json)> = None;
                 for answer in all {
-                    let value = number(answer, path)?;
+                    let value = number(answer, path)?.as_f64().unwrap_or_default();
                     let is_better = |(other, _): (f64, &Json)| match is_least {
                         true => value < other,
                         false => value > other,
@@ -238,7 +274,7 @@ impl Take {
             }
             Self::Sum(path) => {
                 let numbers = all.into_iter().map(|answer| number(answer, path));
-                numbers.sum::<Result<f64, String>>().map(as_json)
+                sum(&numbers.collect::<Result<Vec<_>, _>>()?)
             }
             Self::Merge => {
                 let mut merged = Map::new();
@@ -250,6 +286,31 @@ impl Take {
             }
         }
     }
+}
+
+/// The first answer with the most frequent value at a path. Unless `partial`, no missing votes may be able to change that value.
+fn most(outcomes: &[(Outcome, usize)], path: &str, partial: bool) -> Result<Json, String> {
+    let has_value = |answer: &Json| at(answer, path).is_some();
+    let count = |answer: &Json| votes(outcomes, |other| at(other, path) == at(answer, path));
+    let mut voters = Vec::from_iter(answers(outcomes).filter(|answer| has_value(answer)));
+    voters.sort_by_cached_key(|answer| std::cmp::Reverse(count(answer)));
+    let winner = *voters
+        .first()
+        .ok_or_else(|| format!("no answer has {path:?}"))?;
+    let second = voters
+        .iter()
+        .find(|other| at(other, path) != at(winner, path));
+    let missing =
+        outcomes.iter().map(|(_, weight)| weight).sum::<usize>() - votes(outcomes, has_value);
+    if !partial
+        && missing > 0
+        && second.map_or(0, |second| count(second)) + missing >= count(winner)
+    {
+        return Err(format!(
+            "the missing votes could change the result ({missing} of them)"
+        ));
+    }
+    Ok(winner.clone())
 }
 
 fn answers(outcomes: &[(Outcome, usize)]) -> impl Iterator<Item = &Json> {

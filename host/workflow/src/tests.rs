@@ -2,6 +2,8 @@
 
 mod choices;
 mod corrections;
+mod doubts;
+mod reference;
 mod votes;
 
 use crate::{Outcome, Peer, Performer, TaskEvent, Workflow, run};
@@ -83,6 +85,27 @@ impl Performer for Table {
             Outcome::Failed(why) => Err(why),
             _ => Ok(()),
         }
+    }
+
+    fn ask(&mut self, people: &str, input: &Json) -> Result<String, String> {
+        let data = input.clone();
+        Ok(self
+            .start(&[TaskEvent {
+                topic: people,
+                to: None,
+                data,
+            }])?
+            .remove(0))
+    }
+
+    fn changes(&mut self, _: &str) -> Option<Json> {
+        None
+    }
+
+    fn pass_on(&mut self, _: Json) {}
+
+    fn warn(&mut self, text: &str) {
+        self.done.push(format!("warn {text}"));
     }
 
     fn now_ms(&mut self) -> u64 {
@@ -318,7 +341,8 @@ fn answers_of_a_list_become_one() {
         )
     };
     let price = |take, answers| answer(take, answers).unwrap()["price"].clone();
-    assert_eq!(price("min price", &[3, 0, 2, 4]), 2);
+    assert_eq!(price("min price", &[3, 2, 4]), 2);
+    assert_eq!(answer("min price", &[3, 0]), Err("bid: no bid".to_owned()));
     assert_eq!(price("max price", &[3, 5, 4]), 5);
     assert_eq!(price("most price", &[3, 4, 4, 3]), 3);
     assert_eq!(answer("sum price", &[3, 4]), Ok(json!(7)));

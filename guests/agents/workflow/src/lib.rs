@@ -4,36 +4,112 @@
 
 use manes_sdk::prelude::*;
 use manes_sdk::{Payload, peers, tasks, tools};
-use manes_workflow::{Outcome, Peer, Performer, TaskEvent, Workflow, run};
+use manes_workflow::{Outcome, Peer, Performer, TaskEvent, Team, Workflow, run};
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The setting with the steps.
 const STEPS: &str = "workflow";
 
+/// The attribute in which an inner workflow tells the outer one how people have changed its event.
+const CHANGES: &str = "maneschanges";
+
 /// The agent.
 pub struct WorkflowAgent;
 
 /// Performs steps with the functions of the host.
+#[derive(Default)]
 struct Host {
     flow_number: u64,
+    name: String,
+    /// The tasks that ask people.
+    questions: BTreeSet<String>,
+    /// The answers that are texts, but look like a number or a flag.
+    numerals: BTreeSet<String>,
+    changes: BTreeMap<String, Value>,
+    own_changes: Option<Value>,
 }
 
-/// The data of an event. A text that is not JSON is a string.
-fn data(event: &Event) -> Value {
-    match &event.data {
-        Payload::Text(text) => serde_json::from_str(text).unwrap_or_else(|_| json!(text)),
-        Payload::Binary(bytes) => serde_json::from_slice(bytes).unwrap_or_default(),
+impl Host {
+    /// The data of an event. A plain text stays a text, unless it is a whole object or list.
+    fn data(&mut self, event: &Event) -> Value {
+        let text = match &event.data {
+            Payload::Text(text) => text,
+            Payload::Binary(bytes) => return serde_json::from_slice(bytes).unwrap_or_default(),
+        };
+        match serde_json::from_str(text) {
+            Ok(value @ (Value::Object(_) | Value::Array(_))) => value,
+            Ok(value) if !event.content_type.starts_with("text/") => value,
+            Ok(_) => {
+                self.numerals.insert(text.clone());
+                json!(text)
+            }
+            Err(_) => json!(text),
+        }
+    }
+
+    fn outcome(&mut self, task: &str, outcome: &tasks::Outcome) -> Outcome {
+        let event = match (outcome, outcome.event()) {
+            (tasks::Outcome::Open, _) => return Outcome::Open,
+            (_, Err(why)) => return Outcome::Failed(why),
+            (_, Ok(event)) => event,
+        };
+        let changes = event
+            .extension(CHANGES)
+            .and_then(|json| serde_json::from_str(json).ok());
+        self.changes
+            .extend(changes.map(|changes| (task.to_owned(), changes)));
+        match self.questions.contains(task) {
+            true => serde_json::from_value::<Result<Value, String>>(self.data(event))
+                .unwrap_or_else(|error| Err(error.to_string()))
+                .map_or_else(Outcome::Failed, Outcome::Done),
+            false => Outcome::Done(self.data(event)),
+        }
+    }
+
+    /// Gives a tool such a text as a number or a flag, if its schema demands that.
+    fn fit(&self, tool: &str, arguments: &mut Value) {
+        let fields = arguments.as_object_mut().into_iter().flatten();
+        let is_numeral = |value: &Value| {
+            value
+                .as_str()
+                .is_some_and(|text| self.numerals.contains(text))
+        };
+        let numerals = Vec::from_iter(fields.filter(|(_, value)| is_numeral(value)));
+        if numerals.is_empty() {
+            return;
+        }
+        let listed = tools::available()
+            .into_iter()
+            .find(|listed| listed.name == tool);
+        let schema: Option<Value> =
+            listed.and_then(|listed| serde_json::from_str(&listed.parameters).ok());
+        for (name, value) in numerals {
+            let field = schema
+                .as_ref()
+                .and_then(|schema| schema.get("properties")?.get(name));
+            let types = field.map(types).unwrap_or_default();
+            if !types.is_empty()
+                && !types.contains(&"string")
+                && let Some(Ok(parsed)) = value.as_str().map(serde_json::from_str)
+            {
+                *value = parsed;
+            }
+        }
     }
 }
 
-fn outcome(outcome: &tasks::Outcome) -> Outcome {
-    match outcome {
-        tasks::Outcome::Open => Outcome::Open,
-        ended => match ended.event() {
-            Ok(event) => Outcome::Done(data(event)),
-            Err(why) => Outcome::Failed(why),
-        },
+/// The types that a schema names.
+fn types(schema: &Value) -> Vec<&str> {
+    match schema {
+        Value::String(name) => vec![name],
+        Value::Array(all) => all.iter().flat_map(types).collect(),
+        _ => ["type", "anyOf", "oneOf"]
+            .iter()
+            .filter_map(|key| schema.get(key))
+            .flat_map(types)
+            .collect(),
     }
 }
 
@@ -85,7 +161,10 @@ impl Performer for Host {
         within_ms: Option<u64>,
     ) -> Result<Vec<Outcome>, String> {
         let outcomes = tasks::wait(tasks, need, within_ms.map(Duration::from_millis));
-        Ok(outcomes.map_err(reason)?.iter().map(outcome).collect())
+        let outcomes = tasks.iter().zip(outcomes.map_err(reason)?);
+        Ok(outcomes
+            .map(|(task, outcome)| self.outcome(task, &outcome))
+            .collect())
     }
 
     fn cancel(&mut self, tasks: &[String]) {
@@ -96,11 +175,13 @@ impl Performer for Host {
 
     fn call(&mut self, tool: &str, input: &Value) -> Result<Value, String> {
         let is_object = input.is_object();
-        let arguments = match is_object {
-            true => input.to_string(),
-            false => json!({ "input": input }).to_string(),
+        let mut arguments = match is_object {
+            true => input.clone(),
+            false => json!({ "input": input }),
         };
-        let output = tools::call(tool, &arguments).map_err(|error| error.explanation())?;
+        self.fit(tool, &mut arguments);
+        let output =
+            tools::call(tool, &arguments.to_string()).map_err(|error| error.explanation())?;
         let data = output.data.as_deref().map(serde_json::from_str);
         // People return the arguments.
         if let (false, Some(Ok(Value::Object(fields)))) = (is_object, &data)
@@ -118,6 +199,30 @@ impl Performer for Host {
             tasks::ProofError::Different(why) => format!("it did something else again: {why}"),
             tasks::ProofError::Impossible(why) => why,
         })
+    }
+
+    fn ask(&mut self, people: &str, input: &Value) -> Result<String, String> {
+        let ([topic, _], name) = (Team::question_topics(&self.name), self.name.clone());
+        let event = TaskEvent {
+            topic: &topic,
+            to: Some(&name),
+            data: json!([people, input]),
+        };
+        let task = self.start(&[event])?.concat();
+        self.questions.insert(task.clone());
+        Ok(task)
+    }
+
+    fn changes(&mut self, task: &str) -> Option<Value> {
+        self.changes.remove(task)
+    }
+
+    fn pass_on(&mut self, changes: Value) {
+        self.own_changes = Some(changes);
+    }
+
+    fn warn(&mut self, text: &str) {
+        log::warn!("{text}");
     }
 
     fn now_ms(&mut self) -> u64 {
@@ -138,17 +243,56 @@ impl Agent for WorkflowAgent {
         let workflow: Workflow = serde_json::from_str(&steps)
             .map_err(|error| reject(format!("the setting `workflow` is invalid: {error}")))?;
         let mut host = Host {
-            // The id of a flow is random.
-            flow_number: u64::from_str_radix(event.flow.get(..16).unwrap_or_default(), 16)
-                .unwrap_or_default(),
+            flow_number: flow_number(&event),
+            name: workflow.team.asks_as.clone().unwrap_or_default(),
+            ..Host::default()
         };
-        let answer = run(&workflow, data(&event), &mut host).map_err(reject)?;
-        let topic = format!("{}.done", event.topic);
-        match answer {
-            Value::String(text) => Ok(vec![Draft::text(topic, text)]),
-            answer => emit(topic, &answer),
+        let [question, decision] = Team::question_topics(&host.name);
+        if event.topic == question {
+            if let Some(stop) = workflow.stop {
+                return Err(reject(stop.why));
+            }
+            let (people, input): (String, Value) = event.json()?;
+            if event.source != format!("agent/{}", host.name) || !workflow.team.asks(&people) {
+                return Err(reject("only the workflow itself can ask its questions"));
+            }
+            return emit(decision, &host.call(&people, &input));
         }
+        let answer = run(&workflow, host.data(&event), &mut host).map_err(reject)?;
+        let topic = format!("{}.done", event.topic);
+        let done = match answer {
+            Value::String(text) => Draft::text(topic, text),
+            answer => Draft::json(topic, &answer)?,
+        };
+        Ok(vec![match host
+            .own_changes
+            .filter(|_| event.source.starts_with("agent/"))
+        {
+            Some(changes) => done.extension(CHANGES, changes.to_string()),
+            None => done,
+        }])
     }
+}
+
+/// A hash of the event's thread, or else a part of the id of its flow, which is random.
+fn flow_number(event: &Event) -> u64 {
+    let Some(thread) = event.thread() else {
+        return u64::from_str_radix(event.flow.get(..16).unwrap_or_default(), 16)
+            .unwrap_or_default();
+    };
+    let bytes = event
+        .user()
+        .unwrap_or_default()
+        .bytes()
+        .chain([0])
+        .chain(thread.bytes());
+    // FNV-1a, whose low bits are weak by themselves.
+    let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+    });
+    (hash ^ (hash >> 32))
+        .wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        .rotate_left(32)
 }
 
 manes_sdk::agent!(WorkflowAgent);

@@ -107,6 +107,12 @@ impl Restriction {
         }
     }
 
+    /// True if it can ask people about a call of this tool.
+    #[must_use]
+    pub fn asks_about(&self, tool: &str) -> bool {
+        self.approval().is_some() && self.target.restricts_all(&Target::Tool(tool.to_owned()))
+    }
+
     /// Whether it denies every call of its target.
     #[must_use]
     pub fn is_total(&self) -> bool {

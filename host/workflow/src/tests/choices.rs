@@ -176,7 +176,6 @@ fn a_planned_step_may_only_use_the_allowed_targets() {
             "a plan of its own",
         ),
         (json!("search"), "not a plan"),
-        (json!([]), "needs steps"),
     ] {
         let (failed, done) = run(plan, Table::default());
         let failed = failed.unwrap_err();

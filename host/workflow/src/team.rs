@@ -1,0 +1,45 @@
+//! What a workflow has to know about the other sections of its manifest.
+
+use crate::step::{Step, Target};
+use manes_policy::grants::PEOPLE;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The host fills it in. A manifest cannot.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Team {
+    /// The other workflows that ask people, and the tools that a rule can ask about.
+    pub asking: BTreeSet<String>,
+    /// The other workflows that can have something to undo.
+    pub undoing: BTreeSet<String>,
+    /// The workflow's own name, if it gives each question to itself as a task, so that its other branches go on.
+    pub asks_as: Option<String>,
+}
+
+impl Team {
+    /// The topics of such a task and of its result.
+    #[must_use]
+    pub fn question_topics(name: &str) -> [String; 2] {
+        ["question", "decision"].map(|word| format!("{word}.of.{name}"))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// True for people, and for a workflow that asks them.
+    #[must_use]
+    pub fn asks(&self, target: &str) -> bool {
+        match Target::of(target) {
+            Target::Topic(topic) => self.asking.contains(topic),
+            _ => target.starts_with(PEOPLE),
+        }
+    }
+
+    pub(crate) fn has_asking_tool(&self, step: &Step) -> bool {
+        step.targets
+            .iter()
+            .any(|target| !self.asks(target) && self.asking.contains(target))
+    }
+}

@@ -1,0 +1,182 @@
+//! No effect follows a failure, a refusal or a doubt.
+
+use super::{Table, workflow};
+use crate::{Outcome, Workflow, run};
+use serde_json::{Value as Json, json};
+
+/// The result and the targets of a run. `t/bad`, `bad` and `people/no` fail, `slow` stays open, and all others answer with their input.
+fn outcome(workflow: &Workflow, event: Json) -> (Result<Json, String>, String) {
+    let mut table = Table::default().with("slow", |_| Outcome::Open);
+    for name in ["t/bad", "bad", "people/no"] {
+        table = table.with(name, |_| Outcome::Failed("no".to_owned()));
+    }
+    for name in ["a", "b", "t/a", "people/yes"] {
+        table = table.with(name, |input| Outcome::Done(input.clone()));
+    }
+    let result = run(workflow, event, &mut table);
+    let targets = table.done.iter().filter_map(|done| done.split(' ').next());
+    (result, Vec::from_iter(targets).join(" "))
+}
+
+#[test]
+fn steps_stop_where_the_manual_says() {
+    let event = json!({ "n": 1, "none": null, "empty": [], "word": "yes" });
+    let list = |targets: Json, take: &str| json!([{ "name": "s", "do": targets, "take": take }]);
+    let asking =
+        |test: &str| json!([{ "do": "a" }, { "do": "people/yes", "if": test }, { "do": "t/pay" }]);
+    for (steps, succeeds, targets) in [
+        (
+            list(json!(["people/no", "t/pay"]), "all"),
+            false,
+            "people/no",
+        ),
+        (list(json!(["people/no", "pay"]), "all"), false, "people/no"),
+        (
+            list(json!(["people/yes", "pay"]), "all"),
+            true,
+            "people/yes pay",
+        ),
+        (
+            list(json!(["people/no", "t/pay", "people/yes"]), "1"),
+            true,
+            "people/no people/yes",
+        ),
+        (list(json!(["t/bad", "t/wipe"]), "all"), false, "t/bad"),
+        (
+            list(json!(["t/bad", "t/sms", "t/mail"]), "1"),
+            true,
+            "t/bad t/sms",
+        ),
+        (list(json!(["a", "bad"]), "sum n"), false, "a bad"),
+        (list(json!(["a", "bad"]), "merge"), false, "a bad"),
+        (list(json!(["a", "bad"]), "min n"), true, "a bad"),
+        (list(json!(["a", "bad"]), "most n"), false, "a bad"),
+        (list(json!(["a", "bad", "b"]), "most n"), true, "a bad b"),
+        (
+            json!([{ "name": "s", "do": ["a", "bad"], "take": "sum n", "partial": true }]),
+            true,
+            "a bad",
+        ),
+        (asking("a.total > 9"), false, "a"),
+        (asking("a.none > 9"), false, "a"),
+        (asking("a.word = true"), false, "a"),
+        (asking("a.n > 9 and a.total > 9"), true, "a t/pay"),
+        (asking("a.empty = fraud"), true, "a t/pay"),
+        (
+            json!([{ "do": "a" }, { "do": "t/pay", "if": "a.total > 9" }]),
+            true,
+            "a",
+        ),
+        (
+            json!([{ "do": "bad", "undo": "t/undo", "else": "b" }, { "do": "b" }]),
+            true,
+            "bad t/undo b",
+        ),
+        (
+            json!([{ "do": "t/bad", "undo": "t/undo", "else": "b" }, { "do": "b" }]),
+            true,
+            "t/bad b",
+        ),
+        (
+            json!([{ "do": "bad", "undo": "t/bad", "else": "b" }, { "do": "b" }]),
+            false,
+            "bad t/bad",
+        ),
+        (
+            json!([{ "do": "slow", "within": "1s", "undo": "t/undo", "else": "b" }, { "do": "b" }]),
+            true,
+            "slow cancel t/undo b",
+        ),
+        (
+            json!([{ "do": "a" }, { "do": "t/bad" }, { "do": "t/pay", "after": "a" }]),
+            false,
+            "a t/bad",
+        ),
+    ] {
+        for asks_as in [None, Some("w".to_owned())] {
+            let mut workflow = workflow(&steps);
+            workflow.team.asks_as = asks_as;
+            let (result, done) = outcome(&workflow, event.clone());
+            assert_eq!(
+                (result.is_ok(), &*done),
+                (succeeds, targets),
+                "{steps}: {result:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_step_that_a_round_skips_has_no_answer_in_it() {
+    let steps = workflow(&json!([
+        { "do": "clerk" },
+        { "do": "people/boss", "if": "clerk.amount > 1000" },
+        { "do": "bank/pay", "until": "amount < 1000", "back": "clerk" },
+    ]));
+    let (mut amounts, echo) = (vec![500, 5000], |input: &Json| Outcome::Done(input.clone()));
+    let clerk = move |_: &Json| Outcome::Done(json!({ "amount": amounts.pop() }));
+    let mut table = Table::default()
+        .with("clerk", clerk)
+        .with("people/boss", echo)
+        .with("bank/pay", echo);
+    assert_eq!(
+        run(&steps, json!(0), &mut table),
+        Ok(json!({ "amount": 500 }))
+    );
+}
+
+#[test]
+fn an_undo_gets_the_answer_of_its_own_part() {
+    let steps = workflow(&json!([
+        { "do": "t/book", "each": "event", "undo": "t/free", "undo_with": ["book.id"] },
+        { "do": "t/pay" },
+    ]));
+    let mut table = Table::default()
+        .with("t/book", |room| {
+            Outcome::Done(json!({ "id": format!("R{room}") }))
+        })
+        .with("t/pay", |_| Outcome::Failed("no".to_owned()));
+    run(&steps, json!([1, 2]), &mut table).unwrap_err();
+    assert_eq!(
+        table.done[3..],
+        [r#"t/free {"id":"R2"}"#, r#"t/free {"id":"R1"}"#]
+    );
+}
+
+#[test]
+fn what_an_inner_workflow_leaves_is_named() {
+    let with_inner = |steps: Json| {
+        let mut workflow = workflow(&steps);
+        workflow.team.undoing = ["a", "slow", "bad"].map(str::to_owned).into();
+        outcome(&workflow, json!(0))
+    };
+    let (failed, _) = with_inner(json!([{ "do": "a" }, { "do": "bad" }]));
+    let failed = failed.unwrap_err();
+    assert!(
+        failed.contains("workflow a were not undone") && !failed.contains("workflow bad"),
+        "{failed}"
+    );
+    let (_, done) =
+        with_inner(json!([{ "do": "slow", "within": "1s", "else": "b" }, { "do": "b" }]));
+    assert_eq!(done, "slow cancel warn b");
+}
+
+#[test]
+fn a_tool_that_may_ask_lets_other_branches_go_first() {
+    let mut steps = workflow(&json!([
+        { "do": "a" },
+        { "do": "t/pay" },
+        { "do": "slow", "after": "a", "within": "1s", "else": "b" },
+        { "do": "b" },
+    ]));
+    steps.team.asking.insert("t/pay".to_owned());
+    assert_eq!(outcome(&steps, json!(0)).1, "a slow cancel b t/pay");
+}
+
+#[test]
+fn a_plan_can_be_empty_or_repeat_a_target() {
+    let steps = workflow(&json!([{ "do": "a", "plan": ["b"] }]));
+    assert_eq!(outcome(&steps, json!([])), (Ok(Json::Null), "a".to_owned()));
+    let plan = json!([{ "do": "b", "input": 1 }, { "do": "b", "input": 2 }]);
+    assert_eq!(outcome(&steps, plan), (Ok(json!(2)), "a b b".to_owned()));
+}
