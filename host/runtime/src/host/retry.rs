@@ -10,6 +10,8 @@ use manes_format::ids::{ActivationId, Digest};
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
 use manes_ledger::{Entry, RecordQuery, Tag};
 
+type SaltedBody = (Salt, Vec<u8>);
+
 impl Host {
     /// Gives a dead letter further attempts. They follow its records like any retry, so they repeat no write, and they ask about
     /// a write whose outcome is unknown.
@@ -29,7 +31,7 @@ impl Host {
         &self,
         activation: ActivationId,
         principal: &str,
-        late: Option<(Digest, Option<(Salt, Vec<u8>)>)>,
+        late: Option<(Digest, Option<SaltedBody>)>,
     ) -> Result<SubmissionReceipt, HostError> {
         let (earlier, body) = late.unzip();
         let _one = self.decisions.lock().await;

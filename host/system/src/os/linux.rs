@@ -156,6 +156,15 @@ fn number(file: &Path) -> Option<u64> {
     read_to_string(file).ok()?.trim().parse().ok()
 }
 
+/// Lets the kernel kill the process of `command` when the thread that starts it has gone.
+#[expect(unsafe_code, reason = "only the child itself can ask for that")]
+pub fn end_with_this_thread(command: &mut std::process::Command) {
+    use rustix::process::{Signal, set_parent_process_death_signal};
+    use std::os::unix::process::CommandExt as _;
+    // SAFETY: The closure makes one system call, and neither allocates nor locks.
+    unsafe { command.pre_exec(|| Ok(set_parent_process_death_signal(Some(Signal::KILL))?)) };
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -180,13 +189,4 @@ mod tests {
             Some(500)
         );
     }
-}
-
-/// Lets the kernel kill the process of `command` when the thread that starts it has gone.
-#[expect(unsafe_code, reason = "only the child itself can ask for that")]
-pub fn end_with_this_thread(command: &mut std::process::Command) {
-    use rustix::process::{Signal, set_parent_process_death_signal};
-    use std::os::unix::process::CommandExt as _;
-    // SAFETY: The closure makes one system call, and neither allocates nor locks.
-    unsafe { command.pre_exec(|| Ok(set_parent_process_death_signal(Some(Signal::KILL))?)) };
 }
