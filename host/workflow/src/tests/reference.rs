@@ -32,9 +32,12 @@ impl Dice {
 fn generate(dice: &mut Dice, may_nest: bool) -> Vec<Json> {
     let (mut steps, mut numbers, mut main) = (Vec::<Json>::new(), Vec::new(), Vec::new());
     let mut alternative: Option<String> = None;
-    for place in 0..2 + dice.below(4) {
+    // Half of the workflows begin and end with a step that a loop can use.
+    let (last, has_ends) = (1 + dice.below(4), dice.below(2) == 0);
+    for place in 0..=last {
+        let is_end = has_ends && (place == 0 || place == last);
         let name = format!("s{place}");
-        let (mut step, number) = match dice.below(9) {
+        let (mut step, number) = match dice.below(if is_end { 2 } else { 9 }) {
             0 | 1 => (
                 json!({ "do": dice.pick(&["a", "t/a"]) }),
                 Some(format!("{name}.n")),
