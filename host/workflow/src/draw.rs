@@ -35,7 +35,10 @@ pub fn arrange(workflow: &Workflow) -> Vec<DrawnStep<'_>> {
             row,
             targets: step.targets.iter().collect(),
             rules: rules(workflow, place, step),
-            enough: step.take.as_ref().unwrap_or(&Take::All).enough(step),
+            enough: step.take.as_ref().unwrap_or(&Take::All).enough(
+                step.weights.values().map(|weight| weight.get().into()),
+                step.tolerance(),
+            ),
             otherwise: step.otherwise.as_deref(),
         });
     }

@@ -222,7 +222,11 @@ impl Run {
             self.phases.get(place) == Some(&Phase::Waiting)
                 && !self.workflow.is_alternative(place)
                 && self.workflow.before(place).iter().all(has_ended)
-                && (may_ask || !self.workflow.team.has_asking_tool(step))
+                && (may_ask
+                    || !step
+                        .targets
+                        .iter()
+                        .any(|target| self.workflow.team.is_asking_tool(target)))
         };
         self.workflow.steps.iter().enumerate().position(is_ready)
     }

@@ -38,6 +38,13 @@ impl Running {
         self.parts.iter().map(Part::signed).collect()
     }
 
+    fn is_settled(&self) -> bool {
+        let has_failed = |part: &Part| matches!(part.outcome, Outcome::Failed(_));
+        let has_failed = self.parts.iter().any(has_failed);
+        self.take()
+            .is_settled(|| self.outcomes(), has_failed, self.step.tolerance())
+    }
+
     pub(crate) fn open_tasks(&self) -> impl Iterator<Item = String> {
         let open = self
             .parts
@@ -64,7 +71,9 @@ impl Running {
     }
 
     pub(crate) fn answer(&self) -> Result<Json, String> {
-        let answer = self.take().answer(&self.outcomes(), &self.step)?;
+        let answer = self
+            .take()
+            .answer(&self.outcomes(), self.step.tolerance())?;
         Ok(match answer {
             Json::Array(mut answers) if !self.step.has_several() => {
                 answers.pop().unwrap_or_default()
@@ -100,7 +109,7 @@ impl Running {
         let mut is_refused = false;
         for index in 0..self.parts.len() {
             if self.parts.get(index).is_some_and(Part::is_pending) {
-                if self.take().is_settled(&self.parts, &self.step) {
+                if self.is_settled() {
                     let pending = self.parts.iter_mut().filter(|part| part.is_pending());
                     return pending
                         .for_each(|part| part.outcome = Outcome::Failed(LEFT_OUT.to_owned()));

@@ -2,7 +2,7 @@
 
 use crate::condition::Test;
 use crate::recipient::Recipient;
-use crate::take::Take;
+use crate::take::{Take, Tolerance};
 use crate::team::Team;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -234,6 +234,13 @@ impl fmt::Display for Period {
 crate::as_text!(Period);
 
 impl Step {
+    pub(crate) const fn tolerance(&self) -> Tolerance {
+        Tolerance {
+            partial: self.partial,
+            has_items: self.each.is_some(),
+        }
+    }
+
     /// A step with this target, and without rules.
     pub(crate) const fn new(target: String) -> Self {
         Self {

@@ -1,8 +1,6 @@
 //! How several answers of a step become one.
 
-use crate::answers::Part;
 use crate::condition::Test;
-use crate::step::Step;
 use crate::sum::sum;
 use serde_json::{Map, Number, Value as Json};
 use std::fmt;
@@ -38,6 +36,15 @@ pub enum Take {
     Sum(String),
     /// One object with the fields of all answers.
     Merge,
+}
+
+/// What decides whether a step can do without a failed part.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Tolerance {
+    /// The step's key `partial`.
+    pub(crate) partial: bool,
+    /// True if its parts are the items of a list.
+    pub(crate) has_items: bool,
 }
 
 impl FromStr for Take {
@@ -162,35 +169,37 @@ impl Take {
     }
 
     /// True if one failed part fails the step. Bidders may drop out, but the items of a list may not.
-    const fn needs_all(&self, step: &Step) -> bool {
+    const fn needs_all(&self, step: Tolerance) -> bool {
         !step.partial
             && match self {
                 Self::All | Self::Sum(_) | Self::Merge => true,
-                Self::Least(_) | Self::Greatest(_) => step.each.is_some(),
+                Self::Least(_) | Self::Greatest(_) => step.has_items,
                 Self::First(_) | Self::Agree(..) | Self::Most(_) => false,
             }
     }
 
     /// True if no further part may begin, because the step has failed or has the answers that it wants.
-    pub(crate) fn is_settled(&self, parts: &[Part], step: &Step) -> bool {
-        let outcomes = || Vec::from_iter(parts.iter().map(Part::signed));
+    pub(crate) fn is_settled(
+        &self,
+        outcomes: impl Fn() -> Vec<(Outcome, usize)>,
+        has_failed: bool,
+        step: Tolerance,
+    ) -> bool {
         match self {
             Self::First(_) => self.missing(&outcomes()) == 0,
             Self::Agree(..) => {
                 self.missing(&outcomes()) == 0 && self.answer(&outcomes(), step).is_err()
             }
-            _ => {
-                self.needs_all(step)
-                    && parts
-                        .iter()
-                        .any(|part| matches!(part.outcome, Outcome::Failed(_)))
-            }
+            _ => has_failed && self.needs_all(step),
         }
     }
 
     /// The fewest answers with which a step can succeed. `None` if it needs all of them.
-    pub(crate) fn enough(&self, step: &Step) -> Option<usize> {
-        let weights = step.weights.values().map(|weight| weight.get().into());
+    pub(crate) fn enough(
+        &self,
+        weights: impl Iterator<Item = usize>,
+        step: Tolerance,
+    ) -> Option<usize> {
         match self {
             _ if self.needs_all(step) => None,
             Self::First(count) | Self::Agree(count, _) => Some(fewest(weights, *count)),
@@ -202,7 +211,7 @@ impl Take {
     pub(crate) fn answer(
         &self,
         outcomes: &[(Outcome, usize)],
-        step: &Step,
+        step: Tolerance,
     ) -> Result<Json, String> {
         let failure = outcomes.iter().find_map(|(outcome, _)| match outcome {
             Outcome::Failed(why) => Some(why.clone()),

@@ -1,6 +1,5 @@
 //! What a workflow has to know about the other sections of its manifest.
 
-use crate::step::{Step, Target};
 use manes_policy::grants::PEOPLE;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -31,15 +30,10 @@ impl Team {
     /// True for people, and for a workflow that asks them.
     #[must_use]
     pub fn asks(&self, target: &str) -> bool {
-        match Target::of(target) {
-            Target::Topic(topic) => self.asking.contains(topic),
-            _ => target.starts_with(PEOPLE),
-        }
+        target.starts_with(PEOPLE) || (!target.contains('/') && self.asking.contains(target))
     }
 
-    pub(crate) fn has_asking_tool(&self, step: &Step) -> bool {
-        step.targets
-            .iter()
-            .any(|target| !self.asks(target) && self.asking.contains(target))
+    pub(crate) fn is_asking_tool(&self, target: &str) -> bool {
+        !self.asks(target) && self.asking.contains(target)
     }
 }

@@ -15,6 +15,7 @@ use manes_format::record::EndStatus;
 use manes_ledger::Entry;
 use manes_runtime::attempt_record::AttemptRecord;
 use manes_runtime::query;
+use manes_workflow::Team;
 use std::time::Duration;
 
 /// The interfaces for files.
@@ -77,7 +78,15 @@ pub(super) fn print(
     super::run::print(global, reply.new, outcome)?;
     // The exit code is about this activation only. The flow may have others.
     let activations = &outcome.flow.activations;
-    let decided = activations.iter().find(|a| a.activation == activation);
+    let find = |id| activations.iter().find(|a| a.activation == id);
+    // A workflow with branches asks in a task, and its run then acts on the answer.
+    let asking_run = |task: &ActivationView| {
+        let [question, _] = Team::question_topics(&task.agent);
+        let mut events = outcome.flow.events.iter();
+        let event = events.find(|event| Some(&event.id) == task.event.as_ref())?;
+        find(event.emitted_by.filter(|_| event.topic == question)?)
+    };
+    let decided = find(activation).map(|decided| asking_run(decided).unwrap_or(decided));
     let same = |a: &&ActivationView| {
         decided.is_some_and(|decided| a.agent == decided.agent && a.event == decided.event)
     };
