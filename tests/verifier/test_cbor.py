@@ -91,14 +91,14 @@ class Types(unittest.TestCase):
         24: bytes(32),
         25: bytes(64), 26: bytes(16), 27: 0, 28: "base", 29: 0, 30: 0, 31: bytes(32), 32: 0, 33: 1,
         34: bytes(32), 35: "t", 36: 0, 37: 0, 38: bytes(32), 39: 0, 40: bytes(16),
-        41: bytes(32), 42: bytes(16), 43: 0, 44: bytes(16),
+        41: bytes(32), 42: bytes(16), 43: 0, 44: bytes(16), 45: [["amount", 1]],
     }
 
     def test_good(self):
         self.assertEqual(set(self.GOOD), set(FIELDS))
         record = Envelope(encode(self.GOOD))
         self.assertEqual((record.kind, record.body, record.status), (3, (bytes(32), 5), 99))
-        for key, value in ((45, None), (1 << 40, {"any": [Float(32, 1)]})):
+        for key, value in ((46, None), (1 << 40, {"any": [Float(32, 1)]})):
             Envelope(encode({**self.GOOD, key: value}))
 
     def test_wrong_types(self):

@@ -261,6 +261,34 @@ impl EnvelopeField for Commitment {
     }
 }
 
+/// Names with numbers.
+pub type NamedNumbers = Box<[(String, u64)]>;
+
+impl EnvelopeField for NamedNumbers {
+    fn put(&self, w: &mut CborWriter) {
+        w.array(self.len());
+        for (name, number) in self {
+            w.array(2);
+            w.text(name);
+            w.uint(*number);
+        }
+    }
+    fn get(r: &mut CborReader<'_>) -> Result<Self, CborError> {
+        let mut pairs = Vec::new();
+        for _ in 0..r.array()? {
+            let at = r.position();
+            if r.array()? != 2 {
+                return Err(CborError::Type {
+                    at,
+                    expected: "a pair [name, number]",
+                });
+            }
+            pairs.push((r.text()?.to_owned(), r.uint()?));
+        }
+        Ok(pairs.into())
+    }
+}
+
 macro_rules! bytes_field {
     ($($ty:ident),*) => {$(
         impl EnvelopeField for $ty {
@@ -393,6 +421,7 @@ envelope! {
     42 /** Key 42: the thread of an event. */ thread: ThreadId,
     43 /** Key 43: the id of a call that runs beside its guest; in a local call, the id whose result it takes. */ started: u64,
     44 /** Key 44: the user to whom an event, a cost or an entry of the memory belongs. */ user: UserId,
+    45 /** Key 45: the arguments of a call that count for budgets, in millionths. */ sums: NamedNumbers,
 }
 
 impl Envelope {

@@ -46,6 +46,14 @@ def _commitment(reader, what):
     return reader.byte_string(what + "'s hash", 32), reader.uint(what + "'s length")
 
 
+def _sums(reader, what):
+    pairs = []
+    for _ in range(reader.array(what)):
+        reader.array(what + "'s pair", 2)
+        pairs.append((reader.text(what + "'s name"), reader.uint(what + "'s number")))
+    return pairs
+
+
 FIELDS = {
     0: ("kind", _uint),
     1: ("time_ns", _uint),
@@ -92,6 +100,7 @@ FIELDS = {
     42: ("thread", _bytes(16)),
     43: ("started", _uint),
     44: ("user", _bytes(16)),
+    45: ("sums", _sums),
 }
 
 

@@ -316,6 +316,7 @@ prop_compose! {
             arguments: digests[7].map(Digest), until_ns: number(17), origin: flow.map(FlowId),
             task: digests[8].map(EventKey), thread: flow.map(manes_format::ids::ThreadId), started: number(16),
             user: flow.map(manes_format::ids::UserId),
+            sums: number(15).map(|sum| text(6).into_iter().map(|name| (name, sum)).collect()),
         }
     }
 }
