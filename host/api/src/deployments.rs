@@ -242,4 +242,7 @@ pub struct ApplyReply {
     pub removed: Vec<String>,
     /// Agents and capabilities that wait for an interface.
     pub waiting: Vec<String>,
+    /// The keys for all agents that have changed, such as `schedule`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub settings: Vec<String>,
 }

@@ -241,19 +241,21 @@ pub(crate) async fn watch(
                 changed,
                 removed,
                 waiting,
+                settings,
             }) => {
                 let print = |label: &str, names: &[String]| {
                     if !names.is_empty() {
                         print_note!("{label}: {}", names.join(", "));
                     }
                 };
-                if is_failed && changed.is_empty() && removed.is_empty() {
+                if is_failed && changed.is_empty() && removed.is_empty() && settings.is_empty() {
                     print_note!("the host is up to date");
                 }
                 is_failed = false;
                 print("loaded", &changed);
                 print("removed", &removed);
                 print("waiting", &waiting);
+                print("changed settings", &settings);
             }
             Err(error) => {
                 is_failed = true;

@@ -242,6 +242,7 @@ impl Roster {
                     obstacles: self.own().obstacles.clone(),
                     erases: true,
                     decompresses: true,
+                    counts_sums: true,
                 };
                 self.answer(question, status).await;
             }

@@ -87,6 +87,9 @@ pub struct HostStatus {
     /// True if it reads a compressed archive. Version 0.4.0 does not.
     #[serde(default)]
     pub decompresses: bool,
+    /// True if it counts budgets over arguments. Version 0.5.0 does not.
+    #[serde(default)]
+    pub counts_sums: bool,
     /// What needs a person, by the [name](crate::Problem::name) of its kind.
     #[serde(default)]
     pub problems: BTreeMap<String, String>,

@@ -269,6 +269,9 @@ pub struct DeploymentBody {
     pub engine: Digest,
 }
 
+/// A record has this field of the grants beside them, because version 0.5.0 drops an agent whose grants contain an unknown key.
+const DECLARED: &str = "declared";
+
 /// Records of old hosts do not have this field. These hosts made one attempt for each event.
 const fn attempts_default() -> u64 {
     1
@@ -295,13 +298,25 @@ impl DeploymentBody {
     /// Returns the canonical encoding.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        Item::from_json(&serde_json::to_value(self).unwrap_or_default()).to_bytes()
+        let mut body = serde_json::to_value(self).unwrap_or_default();
+        if let Some(fields) = body.as_object_mut() {
+            let grants = fields.get_mut("grants").and_then(|all| all.as_object_mut());
+            let declared = grants.and_then(|grants| grants.remove_entry(DECLARED));
+            fields.extend(declared);
+        }
+        Item::from_json(&body).to_bytes()
     }
 
     /// Decodes a body.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        serde_json::from_value(Item::decode(bytes).ok()?.to_json()).ok()
+        let mut fields = Item::decode(bytes).ok()?.to_json();
+        let declared = fields.as_object_mut()?.remove(DECLARED);
+        let mut body: Self = serde_json::from_value(fields).ok()?;
+        if let Some(declared) = declared {
+            body.grants.declared = serde_json::from_value(declared).ok()?;
+        }
+        Some(body)
     }
 
     /// Decodes the body of a deployment record. Returns `None` if the body is missing.

@@ -2,7 +2,7 @@
 
 use crate::{AgentSection, CapabilitySection, Manifest};
 use manes_policy::budget::Budgets;
-use manes_policy::grants::{Approvers, DirectoryGrant, Grants, PEOPLE};
+use manes_policy::grants::{Approvers, Catalog, Declared, DirectoryGrant, Grants, PEOPLE};
 use std::path::Path;
 
 impl Manifest {
@@ -23,7 +23,7 @@ impl Manifest {
     /// Returns the grants of an agent, with absolute directories.
     #[must_use]
     pub fn agent_grants(&self, agent: &AgentSection) -> Grants {
-        let grants = Grants {
+        let mut grants = Grants {
             publish: agent.publish.clone(),
             http: agent.http.clone(),
             directories: self.directories(&agent.directories),
@@ -40,7 +40,13 @@ impl Manifest {
             },
             people: Approvers::new(),
             secrets: agent.secrets.clone(),
+            declared: Declared::default(),
         };
+        for line in &self.restrict {
+            if grants.reach(line) && !grants.restrict.contains(line) {
+                grants.restrict.push(line.clone());
+            }
+        }
         let people = grants.approver_names().filter_map(|name| {
             let group = self.people.get(name)?;
             Some((name.to_owned(), group.clone()))
@@ -52,6 +58,12 @@ impl Manifest {
         let as_tools = as_tools.map(|(name, group)| (name.clone(), group.clone()));
         let people = people.chain(as_tools).collect();
         Grants { people, ..grants }
+    }
+
+    /// Completes grants with what the tools in `catalog` declare about their arguments, as a host does.
+    #[must_use]
+    pub fn with_declared(&self, grants: Grants, catalog: &Catalog) -> Grants {
+        grants.with_declared(catalog, |server| self.workspace.contains_key(server))
     }
 
     /// Returns the grants of a capability, with absolute directories.

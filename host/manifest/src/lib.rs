@@ -89,7 +89,7 @@ use check::values::{
 use invalid::Invalid;
 use manes_engine::deploy::SECTION_SETTING;
 use manes_policy::budget::Budget;
-use manes_policy::grants::{Approvers, FlowRules};
+use manes_policy::grants::{Approvers, FlowRules, Restriction};
 use manes_policy::topic::Pattern;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -145,6 +145,9 @@ pub struct Manifest {
     /// The most that all agents together may use, as [budgets](models.md#budgets).
     #[schemars(extend("examples" = [["$20 per day"]]))]
     pub budget: Vec<Budget>,
+    /// [Restrictions](rules.md#restrictions) on the calls of all agents, roles and workflows.
+    #[schemars(extend("examples" = [["shop/refund ask if amount > 50"]]))]
+    pub restrict: Vec<Restriction>,
     /// Agents whose texts and calls of tools appear in no [stream](front-door.md#streams). Their results and failures still do, and so does a call that waits for an approval.
     #[schemars(extend("examples" = [["critic"]]))]
     pub unstreamed: Vec<String>,

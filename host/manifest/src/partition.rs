@@ -159,7 +159,7 @@ impl Manifest {
 
 fn budgets(path: &[&str], written: &[Budget], count: u32) -> Result<Vec<Budget>, Invalid> {
     let share = |(index, budget): (usize, &Budget)| {
-        shares::of_budget(budget, count).ok_or_else(|| {
+        budget.share(count).ok_or_else(|| {
             let why = format!(
                 "the budget \"{budget}\" is too small to be divided among {count} partitions, which count separately; \
                  raise it, or use a budget per user or per flow"

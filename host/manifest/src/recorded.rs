@@ -41,6 +41,8 @@ impl Manifest {
         let mut manifest = Self {
             agent: BTreeMap::new(),
             capability: BTreeMap::new(),
+            // The record of each agent contains those that applied to it.
+            restrict: Vec::new(),
             ..self.clone()
         };
         let mut newest_first: Vec<_> = deployed.values().collect();

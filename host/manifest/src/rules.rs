@@ -3,7 +3,9 @@
 use crate::{Manifest, SecretSection, place};
 use manes_engine::content::own;
 use manes_policy::budget::Budget;
-use manes_policy::grants::{Access, Catalog, Grants, Policy, Problem, ProblemKind, Rule};
+use manes_policy::grants::{
+    Access, Catalog, Grants, Policy, Problem, ProblemKind, Restriction, Rule,
+};
 use manes_policy::toml::quoted;
 use std::fmt;
 
@@ -36,9 +38,20 @@ impl Manifest {
     /// The rules that cannot do what they say. Names are checked for the servers in `catalog`.
     #[must_use]
     pub fn rule_problems(&self, catalog: &Catalog) -> Vec<RuleProblem> {
-        let own = self
-            .all_grants()
-            .map(|(name, grants)| (self.kind_of(name), name, grants.problems(catalog)));
+        let own = self.all_grants().map(|(name, mut grants)| {
+            if let Some(agent) = self.agent.get(name) {
+                grants.restrict.clone_from(&agent.restrict);
+            }
+            (self.kind_of(name), name, grants.problems(catalog))
+        });
+        let lists = self.flow.iter();
+        let lists = lists.map(|(topic, rules)| ("flow", topic.as_str(), &rules.restrict));
+        let shared = lists
+            .chain([("", "", &self.restrict)])
+            .map(|(kind, name, lines)| {
+                let agents = self.agent.values().map(|agent| self.agent_grants(agent));
+                (kind, name, Grants::shared_problems(agents, lines, catalog))
+            });
         let of_flows = self
             .flow
             .iter()
@@ -49,24 +62,29 @@ impl Manifest {
             } else {
                 self.kind_of(name)
             };
-            Some((kind, name, vec![self.budget_problem(budget, catalog)?]))
+            Some((
+                kind,
+                name,
+                vec![self.budget_problem(name, budget, catalog)?],
+            ))
         });
-        let topics = self
-            .flow
-            .keys()
-            .filter_map(|topic| Some(("flow", topic.as_str(), vec![self.flow_problem(topic)?])));
-        let placed =
-            own.chain(of_flows)
-                .chain(budgets)
-                .chain(topics)
-                .flat_map(|(kind, name, problems)| {
-                    problems.into_iter().map(|problem| RuleProblem {
-                        kind: kind.to_owned(),
-                        name: name.to_owned(),
-                        is_fatal: self.strict_rules || problem.kind == ProblemKind::Misspelt,
-                        problem,
-                    })
-                });
+        let placed = own
+            .chain(of_flows)
+            .chain(shared)
+            .chain(budgets)
+            .chain(self.idle_lines(catalog))
+            .flat_map(|(kind, name, problems)| {
+                problems.into_iter().map(|problem| RuleProblem {
+                    kind: kind.to_owned(),
+                    name: name.to_owned(),
+                    is_fatal: match problem.kind {
+                        ProblemKind::Misspelt => true,
+                        ProblemKind::Void | ProblemKind::Misleading => self.strict_rules,
+                        ProblemKind::Doubtful => false,
+                    },
+                    problem,
+                })
+            });
         let of_steps = self.workflow.iter().flat_map(|(name, section)| {
             let problems = self.step_problems(name, section, catalog);
             problems.into_iter().map(|problem| RuleProblem {
@@ -109,12 +127,16 @@ impl Manifest {
             .values()
             .flat_map(|agent| &agent.tools)
             .chain(of_flows);
-        let specific = rules
-            .filter(|rule| !rule.name().ends_with("/*") || rule.argument_names().next().is_some());
+        let specific = rules.filter(|rule| {
+            !rule.name().ends_with("/*")
+                || rule.argument_names().next().is_some()
+                || rule.needs_approval()
+        });
         let restricted = self
             .agent
             .values()
             .flat_map(|agent| &agent.restrict)
+            .chain(self.shared_restrictions())
             .filter_map(|line| line.tool());
         specific
             .map(Rule::name)
@@ -191,6 +213,12 @@ impl Manifest {
             is_program: program.is_some(),
             has_outside: program.is_some_and(|agent| agent.outside.is_some()),
         }
+    }
+
+    /// The restrictions at the top of the manifest, and those of its flow sections.
+    pub(crate) fn shared_restrictions(&self) -> impl Iterator<Item = &Restriction> {
+        let of_flows = self.flow.values().flat_map(|rules| &rules.restrict);
+        self.restrict.iter().chain(of_flows)
     }
 
     /// Each budget with the name of its agent, which is empty for those of all agents.

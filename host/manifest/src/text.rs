@@ -113,6 +113,7 @@ pub fn lines(grants: &Grants) -> String {
         budgets,
         flows: _,
         people: _,
+        declared: _,
         secrets,
     } = grants;
     let first = list("publish", publish) + &list("http", http) + &list("directories", directories);
@@ -173,13 +174,14 @@ pub fn flow(topic: &Pattern, rules: &FlowRules) -> String {
         models,
         tools,
         memory,
+        restrict,
     } = rules;
     fn limited<T: Serialize>(key: &str, items: Option<&Vec<T>>) -> String {
         items.map(|items| line(key, items)).unwrap_or_default()
     }
     let first = limited("publish", publish.as_ref()) + &limited("http", http.as_ref());
     let tools = limited("models", models.as_ref()) + &limited("tools", tools.as_ref());
-    let memory = limited("memory", memory.as_ref());
+    let memory = limited("memory", memory.as_ref()) + &list("restrict", restrict);
     let capabilities = limited("capabilities", capabilities.as_ref());
     format!(
         "[flow.{}]\n{first}{capabilities}{tools}{memory}",

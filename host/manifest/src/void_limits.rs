@@ -1,19 +1,34 @@
-//! Finds budgets and flow sections that limit nothing.
+//! Finds budgets, flow sections, schedules and lists of names that do nothing.
+
+#[cfg(test)]
+mod tests;
 
 use crate::Manifest;
 use crate::did_you_mean::suggest;
+use manes_engine::content::{own, snippet};
+use manes_engine::deploy::{DESCRIPTIONS_SETTING, READS_SETTING};
 use manes_policy::budget::Budget;
-use manes_policy::grants::{Catalog, Problem, ProblemKind};
-use manes_policy::topic::{Pattern, Topic};
-use manes_policy::wildcard::matches_text;
+use manes_policy::classifier::DEFAULT_MODEL;
+use manes_policy::grants::{Catalog, PEOPLE, Problem, ProblemKind, sum_problem};
+use manes_policy::topic::Pattern;
+use manes_policy::wildcard::{matches_text, overlap};
+use serde_json::Value as Json;
 
-fn void(key: &'static str, rule: String, fault: String, correction: String) -> Problem {
+/// The kind and the name of a section, with its problems. Both are empty at the top of the manifest.
+pub(crate) type Placed<'a> = (&'a str, &'a str, Vec<Problem>);
+
+fn problem(
+    kind: ProblemKind,
+    (key, rule): (&'static str, impl ToString),
+    fault: impl Into<String>,
+    correction: impl Into<String>,
+) -> Problem {
     Problem {
-        kind: ProblemKind::Void,
+        kind,
         key,
-        rule,
-        fault,
-        correction,
+        rule: rule.to_string(),
+        fault: fault.into(),
+        correction: correction.into(),
     }
 }
 
@@ -24,87 +39,191 @@ fn instead<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str>) -> String 
         .to_owned()
 }
 
-impl Manifest {
-    pub(crate) fn budget_problem(&self, budget: &Budget, catalog: &Catalog) -> Option<Problem> {
-        let target = budget.target()?;
-        let (server, tool) = target.split_once('/')?;
-        let problem =
-            |fault, correction| Some(void("budget", budget.to_string(), fault, correction));
-        // A search in documents can use a model.
-        if budget.is_for_models() && self.has_server(server) && !self.documents.contains_key(server)
-        {
-            return problem(
-                "limits nothing, because dollars and tokens count the use of models, and not the arguments of a tool".to_owned(),
-                format!("limit the amount of each call in `restrict`, and their number as in \"3 calls of {target} per day\""),
-            );
-        }
-        let tools = catalog.get(server)?;
-        if tool == "*" || tools.keys().any(|name| matches_text(tool, name)) {
-            return None;
-        }
-        problem(
+/// The fault and the correction, if a server is known not to offer a tool.
+fn missing_tool(catalog: &Catalog, server: &str, tool: &str) -> Option<(String, String)> {
+    let tools = catalog.get(server)?;
+    let is_offered = tool == "*" || tools.keys().any(|name| matches_text(tool, name));
+    (!is_offered).then(|| {
+        (
             format!("names {tool}, which {server} does not offer"),
             instead(tool, tools.keys().map(String::as_str)),
         )
-    }
-
-    pub(crate) fn flow_problem(&self, topic: &Pattern) -> Option<Problem> {
-        let subscribed = || self.agent.values().flat_map(|agent| &agent.subscribe);
-        let is_handled = match topic.as_str().parse::<Topic>() {
-            Ok(topic) => subscribed().any(|pattern| pattern.matches(&topic)),
-            // Two patterns with wildcards count as overlapping.
-            Err(_) => subscribed().any(|pattern| {
-                pattern
-                    .as_str()
-                    .parse()
-                    .ok()
-                    .is_none_or(|other| topic.matches(&other))
-            }),
-        };
-        let correction = instead(topic.as_str(), subscribed().map(Pattern::as_str));
-        let fault = "limits no flow, because no agent subscribes to this topic".to_owned();
-        (!is_handled).then(|| void("", topic.to_string(), fault, correction))
-    }
+    })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use manes_policy::grants::Functions;
-    use std::path::Path;
-
-    #[test]
-    fn limits_with_wrong_names_are_reported() {
-        let tools = Functions::from([("refund".to_owned(), serde_json::json!({}))]);
-        let catalog = Catalog::from([("shop".to_owned(), tools.into())]);
-        for (lines, words) in [
-            ("budget = ['$9 of shop/refund per day']", "limits nothing"),
-            (
-                "budget = ['1 call of shop/refunds per day']",
-                "did you mean refund?",
-            ),
-            (
-                "[role.b]\nprompt = 'p'\nbudget = ['1 call of shop/x* per day']",
-                "does not offer",
-            ),
-            ("[flow.'mail.recieved']", "did you mean mail.received?"),
-            ("[flow.'male.*']", "limits no flow"),
-            (
-                "budget = ['1 call of shop/re* per day', '$1 per day']\n[flow.'mail.>']",
-                "",
-            ),
-        ] {
-            let text = format!(
-                "{lines}\n[role.a]\nprompt = 'p'\nsubscribe = ['mail.received']\n[mcp.shop]\ncommand = ['shop']"
-            );
-            let problems = Manifest::parse(&text, Path::new("/"))
-                .unwrap()
-                .rule_problems(&catalog);
-            let found = String::from_iter(problems.iter().map(ToString::to_string));
-            assert!(
-                found.contains(words) && found.is_empty() == words.is_empty(),
-                "{lines}: {found}"
-            );
+impl Manifest {
+    /// `agent` is empty for a budget of all agents.
+    pub(crate) fn budget_problem(
+        &self,
+        agent: &str,
+        budget: &Budget,
+        catalog: &Catalog,
+    ) -> Option<Problem> {
+        let line = ("budget", budget);
+        let void = |fault, correction| Some(problem(ProblemKind::Void, line, fault, correction));
+        let target = budget.target().unwrap_or("*");
+        if let Some((server, tool)) = target.split_once('/') {
+            // A search in documents can use a model.
+            if budget.is_for_models()
+                && self.has_server(server)
+                && !self.documents.contains_key(server)
+            {
+                return void(
+                    "limits nothing, because dollars and tokens count the use of models, and not the arguments of a tool".to_owned(),
+                    format!("name the argument, as in \"1000 amount of {target} per day\""),
+                );
+            }
+            if let Some((fault, correction)) = missing_tool(catalog, server, tool) {
+                return void(fault, correction);
+            }
         }
+        if !self.may_exist(target) {
+            let fault = format!("limits nothing, because no section offers {target}");
+            let correction = "name a model, or a tool as SERVER/TOOL".to_owned();
+            return void(fault, correction);
+        }
+        sum_problem(budget, catalog).or_else(|| {
+            (!self.may_spend(agent, budget)).then(|| {
+                problem(
+                    ProblemKind::Doubtful,
+                    line,
+                    "counts no call that this section may make",
+                    "move it to the top of the manifest to count the calls of other agents",
+                )
+            })
+        })
+    }
+
+    /// False if no section can offer this model or tool.
+    fn may_exist(&self, target: &str) -> bool {
+        match target.split_once('/') {
+            Some((server, _)) => {
+                server.contains('*')
+                    || self.has_server(server)
+                    || [own::SERVER, snippet::SERVER].contains(&server)
+                    || target.starts_with(PEOPLE)
+            }
+            None => {
+                target.contains('*') || target == DEFAULT_MODEL || self.model.contains_key(target)
+            }
+        }
+    }
+
+    /// False if a budget in the section of an agent counts only what other agents use.
+    fn may_spend(&self, agent: &str, budget: &Budget) -> bool {
+        let tools = budget.target().filter(|target| target.contains('/'));
+        self.agent
+            .get(agent)
+            .zip(tools)
+            .is_none_or(|(section, tools)| {
+                section.tools.iter().any(|rule| overlap(rule.name(), tools))
+            })
+    }
+
+    /// The lines beside rules and budgets that name something which is not there.
+    pub(crate) fn idle_lines(&self, catalog: &Catalog) -> Vec<Placed<'_>> {
+        let mut found = self.idle_topics();
+        found.extend(self.idle_tool_names(catalog));
+        for (topic, rules) in &self.flow {
+            let agents = self.agent.values().map(|agent| self.agent_grants(agent));
+            found.push(("flow", topic.as_str(), rules.ungranted(agents, catalog)));
+        }
+        for (name, schedule) in &self.schedule {
+            if schedule.next(0).is_none() {
+                let (line, fault) = (("at", &schedule.at), "names a time that never comes");
+                let correction = "check its day and its month";
+                let never = problem(ProblemKind::Void, line, fault, correction);
+                found.push(("schedule", name, vec![never]));
+            }
+        }
+        found
+    }
+
+    fn idle_topics(&self) -> Vec<Placed<'_>> {
+        let subscribed = || self.agent.values().flat_map(|agent| &agent.subscribe);
+        let unheard = |kind, key, topic: &Pattern, fault: &str| {
+            (!subscribed().any(|pattern| pattern.overlaps(topic))).then(|| {
+                let fault = format!("{fault}, because no agent subscribes to this topic");
+                let correction = instead(topic.as_str(), subscribed().map(Pattern::as_str));
+                problem(kind, (key, topic), fault, correction)
+            })
+        };
+        // A client can read such events too, or an agent can be loaded later.
+        let unanswered =
+            |key, topic: &Pattern| unheard(ProblemKind::Doubtful, key, topic, "reaches no agent");
+        let mut found = Vec::new();
+        for topic in self.flow.keys() {
+            let problem = unheard(ProblemKind::Void, "", topic, "limits no flow");
+            found.push(("flow", topic.as_str(), Vec::from_iter(problem)));
+        }
+        for (name, tool) in &self.expose {
+            let topic = tool.topic.as_str().parse().ok();
+            let problem = topic.and_then(|topic| unanswered("topic", &topic));
+            found.push(("expose", name, Vec::from_iter(problem)));
+        }
+        for (name, issuer) in &self.sign_in {
+            let problems = issuer.topics.iter();
+            let problems = problems.filter_map(|topic| unanswered("topics", topic));
+            found.push(("sign_in", name, problems.collect()));
+        }
+        let unwrapped = self.cloudevents.iter();
+        let unwrapped = unwrapped.filter_map(|topic| unanswered("cloudevents", topic));
+        found.push(("", "", unwrapped.collect()));
+        found
+    }
+
+    fn idle_tool_names(&self, catalog: &Catalog) -> Vec<Placed<'_>> {
+        let missing = |key, server: &str, tool: &str, line: &str| {
+            let (fault, correction) = missing_tool(catalog, server, tool)?;
+            Some(problem(
+                ProblemKind::Doubtful,
+                (key, line),
+                fault,
+                correction,
+            ))
+        };
+        let check = |server: &str, lists: [(&'static str, &[String]); 3]| {
+            let names = lists.into_iter();
+            let names = names.flat_map(|(key, names)| names.iter().map(move |name| (key, name)));
+            Vec::from_iter(names.filter_map(|(key, name)| missing(key, server, name, name)))
+        };
+        let mut found = Vec::new();
+        for (name, server) in &self.mcp {
+            let lists = [
+                ("reads", &*server.reads),
+                ("repeats", &*server.repeats),
+                ("asks_first", &*server.asks_first),
+            ];
+            found.push(("mcp", name.as_str(), check(name, lists)));
+        }
+        // `reads` can also name a typed function.
+        let is_function = |name: &String| {
+            let mut interfaces = catalog.iter().filter(|(id, _)| id.contains(':'));
+            interfaces.any(|(_, functions)| functions.contains_key(name))
+        };
+        for (name, section) in &self.capability {
+            let listed = |setting| {
+                let json = section.config.get(setting);
+                match json.and_then(|json| serde_json::from_str(json).ok()) {
+                    Some(Json::Object(named)) => named.into_iter().map(|(name, _)| name).collect(),
+                    other => serde_json::from_value(other.unwrap_or_default()).unwrap_or_default(),
+                }
+            };
+            let [mut reads, described]: [Vec<String>; 2] =
+                [READS_SETTING, DESCRIPTIONS_SETTING].map(listed);
+            reads.retain(|name| !is_function(name));
+            let lists = [
+                ("reads", &*reads),
+                ("repeats", &*section.repeats),
+                ("descriptions", &*described),
+            ];
+            found.push((self.kind_of(name), name, check(name, lists)));
+        }
+        let shown = self.chat.show_tools.iter().filter_map(|line| {
+            let (server, tool) = line.split_once('/')?;
+            missing("show_tools", server, tool, line)
+        });
+        found.push(("", "", shown.collect()));
+        found
     }
 }

@@ -173,7 +173,11 @@ impl Manifest {
                     );
                 }
                 Target::Tool(tool) => {
-                    let may_ask = section.restrict.iter().any(|line| line.asks_about(tool))
+                    let may_ask = section
+                        .restrict
+                        .iter()
+                        .chain(self.shared_restrictions())
+                        .any(|line| line.asks_about(tool))
                         || tool
                             .split_once('/')
                             .and_then(|(server, _)| self.mcp.get(server))

@@ -1,6 +1,7 @@
 //! Budgets: the most that agents may use in a flow or in a period, and the amounts that they have used.
 //!
 //! `"$0.50 per flow"` limits money, and `"3 calls of bank/pay per flow"` limits the calls of one tool.
+//! `"1000 amount of bank/pay per day"` limits the sum of that tool's argument `amount`.
 
 mod periods;
 
@@ -20,12 +21,17 @@ const MINUTE_MS: u64 = 60_000;
 /// Number of tools and models that are counted separately for an agent. An agent can invent names.
 const TARGETS_MAX: usize = 1_000;
 
+/// The values of the arguments that budgets add up, in millionths, by the path of the argument.
+pub type Sums = BTreeMap<String, u64>;
+
 /// A limit, such as `"$0.50 per flow"`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Budget {
     /// The amount in the unit of [`Amounts`].
     amount: u64,
     unit: Unit,
+    /// The path of the argument, for [`Unit::Sum`].
+    argument: Option<String>,
     /// The tools or models that count, with wildcards. `None`: all of them.
     target: Option<String>,
     period: Period,
@@ -46,6 +52,8 @@ pub enum Unit {
     Events,
     /// The time of calls.
     Minutes,
+    /// Millionths in an argument of tools.
+    Sum,
 }
 
 /// The time after which a budget begins again.
@@ -77,7 +85,8 @@ const PERIODS: [(&str, Period); 5] = [
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error(
     "{0:?} is not a budget; write for example \"$0.50 per flow\", \"100000 tokens per day\" or \
-     \"3 calls of bank/pay per flow\"; units: $, tokens, calls, events, minutes; periods: activation, flow, \
+     \"3 calls of bank/pay per flow\"; units: $, tokens, calls, events, minutes, or an argument as in \
+     \"1000 amount of bank/pay per day\"; periods: activation, flow, \
      hour, day, month; \"$1 per user per day\" gives each user an amount per hour, day or month"
 )]
 pub struct BudgetError(String);
@@ -102,6 +111,7 @@ impl FromStr for Budget {
             if !target.is_none_or(is_name) {
                 return None;
             }
+            let mut argument = None;
             let (amount, unit) = match what.trim().strip_prefix('$') {
                 Some(dollars) => (millionths(dollars)?, Unit::Money),
                 None => {
@@ -109,16 +119,24 @@ impl FromStr for Budget {
                     let named = |(name, _): &&(&str, Unit)| {
                         *name == unit.trim() || name.strip_suffix('s') == Some(unit.trim())
                     };
-                    let unit = UNITS.iter().find(named)?.1;
-                    let amount: u64 = amount.parse().ok()?;
-                    let scale = if unit == Unit::Minutes { MINUTE_MS } else { 1 };
-                    (amount.checked_mul(scale)?, unit)
+                    match UNITS.iter().find(named) {
+                        Some(&(_, unit)) => {
+                            let amount: u64 = amount.parse().ok()?;
+                            (amount.checked_mul(unit.step())?, unit)
+                        }
+                        None if is_path(unit.trim()) && target?.contains('/') => {
+                            argument = Some(unit.trim().to_owned());
+                            (millionths(amount)?, Unit::Sum)
+                        }
+                        None => return None,
+                    }
                 }
             };
             // Events have no tool or model.
             (unit != Unit::Events || target.is_none()).then(|| Self {
                 amount,
                 unit,
+                argument,
                 target: target.map(str::to_owned),
                 period,
                 is_per_user: of_user.is_some(),
@@ -126,6 +144,12 @@ impl FromStr for Budget {
         };
         parse().ok_or_else(|| BudgetError(text.to_owned()))
     }
+}
+
+fn is_path(text: &str) -> bool {
+    let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '$');
+    text.split('.')
+        .all(|name| !name.is_empty() && name.chars().all(is_plain))
 }
 
 /// An amount of dollars in millionths.
@@ -160,9 +184,19 @@ fn name<T: PartialEq>(names: &[(&'static str, T)], value: &T) -> &'static str {
 }
 
 impl Unit {
+    /// The smallest amount that a budget can name.
+    const fn step(self) -> u64 {
+        match self {
+            Self::Minutes => MINUTE_MS,
+            _ => 1,
+        }
+    }
+
     fn text(self, amount: u64) -> String {
         match self {
             Self::Money => dollars(amount),
+            Self::Sum if amount.is_multiple_of(DOLLAR) => (amount / DOLLAR).to_string(),
+            Self::Sum => dollars(amount).replace('$', ""),
             Self::Minutes if amount == MINUTE_MS => "1 minute".to_owned(),
             Self::Minutes => format!("{} minutes", amount / MINUTE_MS),
             unit => {
@@ -181,6 +215,9 @@ impl Unit {
 impl fmt::Display for Budget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.unit.text(self.amount))?;
+        if let Some(argument) = &self.argument {
+            write!(f, " {argument}")?;
+        }
         if let Some(target) = &self.target {
             write!(f, " of {target}")?;
         }
@@ -217,6 +254,8 @@ pub struct Amounts {
     pub cost: u64,
     /// Time of calls in milliseconds.
     pub time_ms: u64,
+    /// The number of calls whose [sums](Charge::sums) count.
+    pub summed: u64,
 }
 
 impl Amounts {
@@ -231,6 +270,7 @@ impl Amounts {
             tokens: one(self.tokens, before.tokens, after.tokens),
             cost: one(self.cost, before.cost, after.cost),
             time_ms: one(self.time_ms, before.time_ms, after.time_ms),
+            summed: one(self.summed, before.summed, after.summed),
         }
     }
 
@@ -241,6 +281,7 @@ impl Amounts {
             Unit::Calls => self.calls,
             Unit::Events => self.events,
             Unit::Minutes => self.time_ms,
+            Unit::Sum => self.summed,
         }
     }
 }
@@ -252,6 +293,7 @@ struct Used {
     /// Empty for events.
     target: Box<str>,
     amounts: Amounts,
+    sums: Sums,
 }
 
 /// Used amounts, ordered by agent and target. A list takes little memory: a host keeps one for each open activation,
@@ -261,13 +303,38 @@ struct Usage(Vec<Used>);
 
 impl Usage {
     /// Adds `after` and subtracts `before`.
-    fn add(&mut self, agent: &str, target: &str, before: Amounts, after: Amounts) {
+    fn add(&mut self, charge: &Charge, before: Amounts, after: Amounts) {
+        let Some(used) = self.entry(&charge.agent, &charge.target) else {
+            return;
+        };
+        used.amounts = used.amounts.replace(before, after);
+        for (argument, value) in &charge.sums {
+            let sum = used.sums.entry(argument.clone()).or_default();
+            *sum = sum
+                .saturating_add(value.saturating_mul(after.summed))
+                .saturating_sub(value.saturating_mul(before.summed));
+        }
+    }
+
+    fn merge(&mut self, other: Used) {
+        let Some(used) = self.entry(&other.agent, &other.target) else {
+            return;
+        };
+        used.amounts = used.amounts.replace(Amounts::default(), other.amounts);
+        for (argument, value) in other.sums {
+            let sum = used.sums.entry(argument).or_default();
+            *sum = sum.saturating_add(value);
+        }
+    }
+
+    fn entry(&mut self, agent: &str, target: &str) -> Option<&mut Used> {
         let target = self.counted_as(agent, target);
         let place = self.find(agent, target).unwrap_or_else(|place| {
             let used = Used {
                 agent: agent.into(),
                 target: target.into(),
                 amounts: Amounts::default(),
+                sums: Sums::new(),
             };
             if self.0.is_empty() {
                 self.0.reserve_exact(1);
@@ -275,9 +342,7 @@ impl Usage {
             self.0.insert(place, used);
             place
         });
-        if let Some(used) = self.0.get_mut(place) {
-            used.amounts = used.amounts.replace(before, after);
-        }
+        self.0.get_mut(place)
     }
 
     /// The entry in which a target counts: `files/new` is a part of `files/` if the agent has used too many names.
@@ -315,7 +380,10 @@ impl Usage {
             .iter()
             .filter(|used| agent.is_none_or(|agent| agent == &*used.agent))
             .filter(|used| budget.may_cover(&used.target))
-            .map(|used| used.amounts.of(budget.unit))
+            .map(|used| {
+                let sum = budget.sum_in(&used.sums);
+                sum.unwrap_or_else(|| used.amounts.of(budget.unit))
+            })
             .fold(0, u64::saturating_add)
     }
 }
@@ -325,6 +393,32 @@ impl Budget {
     #[must_use]
     pub fn target(&self) -> Option<&str> {
         self.target.as_deref()
+    }
+
+    /// The path of the argument that it adds up.
+    #[must_use]
+    pub fn argument(&self) -> Option<&str> {
+        self.argument.as_deref()
+    }
+
+    /// `None` unless this budget adds up an argument.
+    fn sum_in(&self, sums: &Sums) -> Option<u64> {
+        Some(sums.get(self.argument()?).copied().unwrap_or_default())
+    }
+
+    /// What each of `count` partitions may use, rounded down. `None` if the division leaves nothing.
+    #[must_use]
+    pub fn share(&self, count: u32) -> Option<Self> {
+        // One partition has all work of a user, and partition 0 has all work without one.
+        if self.is_per_user || matches!(self.period, Period::Flow | Period::Activation) {
+            return Some(self.clone());
+        }
+        let step = self.unit.step();
+        let amount = (self.amount / step).checked_div(count.into())? * step;
+        (amount > 0 || self.amount == 0).then(|| Self {
+            amount,
+            ..self.clone()
+        })
     }
 
     /// Whether this budget counts the same as another one, and allows no more.
@@ -392,6 +486,8 @@ pub struct Charge {
     pub target: String,
     /// The time at which the call began. It counts in the hour, day and month of this time.
     pub time_ns: u64,
+    /// The arguments of the call that budgets add up.
+    pub sums: Sums,
 }
 
 /// The budgets that apply to an agent.
@@ -409,6 +505,19 @@ impl Budgets {
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.own.is_empty() && self.shared.is_empty()
+    }
+
+    /// The agent's own budgets, and the shared ones.
+    pub fn all(&self) -> impl Iterator<Item = &Budget> {
+        self.own.iter().chain(&self.shared)
+    }
+
+    /// The budgets that add up an argument of this tool, each with the path of its argument.
+    pub fn sums_of<'a>(&'a self, tool: &'a str) -> impl Iterator<Item = (&'a Budget, &'a str)> {
+        let sums = self
+            .all()
+            .filter_map(|budget| Some((budget, budget.argument()?)));
+        sums.filter(|(budget, _)| budget.covers(tool))
     }
 
     /// Divides the budgets into those that each user has, and the others.
@@ -431,16 +540,15 @@ impl Budgets {
     /// The earliest time whose calls count now for a budget of a user. `None` without such a budget.
     #[must_use]
     pub fn count_users_since(&self, now_ns: u64) -> Option<u64> {
-        let all = self.own.iter().chain(&self.shared);
-        let of_users = all.filter(|budget| budget.is_per_user);
+        let of_users = self.all().filter(|budget| budget.is_per_user);
         of_users.map(|budget| budget.period.beginning(now_ns)).min()
     }
 
     /// True if a budget limits the money for this model. Its price has to be known then.
     #[must_use]
     pub fn need_price(&self, target: &str) -> bool {
-        let mut all = self.own.iter().chain(&self.shared);
-        all.any(|budget| budget.unit == Unit::Money && budget.covers(target))
+        self.all()
+            .any(|budget| budget.unit == Unit::Money && budget.covers(target))
     }
 }
 
@@ -538,7 +646,8 @@ impl Spending {
             .chain(shared)
             .filter(|(budget, _)| budget.covers(&charge.target))
         {
-            let wanted = amounts.of(budget.unit);
+            let each = budget.sum_in(&charge.sums).unwrap_or(1);
+            let wanted = amounts.of(budget.unit).saturating_mul(each);
             let uncounted = without.map_or(0, |without| without.used(budget, charge, agent));
             let used = self.used(budget, charge, agent).saturating_sub(uncounted);
             // The time of a call is not known in advance.
@@ -611,7 +720,7 @@ impl Spending {
     pub fn replace(&mut self, charge: &Charge, reserved: Amounts, used: Amounts) {
         let activation = (charge.flow, charge.activation);
         let activation = self.activations.entry(activation).or_default();
-        activation.add(&charge.agent, &charge.target, reserved, used);
+        activation.add(charge, reserved, used);
         self.periods.replace(charge, reserved, used);
         let own = match &charge.user {
             Some(user) => self.users.get_mut(user).map(|user| &mut user.counted),
@@ -650,14 +759,7 @@ impl Spending {
     pub fn end_activation(&mut self, flow: FlowId, activation: ActivationId) {
         if let Some(usage) = self.activations.remove(&(flow, activation)) {
             let sum = self.flows.entry(flow).or_default();
-            for Used {
-                agent,
-                target,
-                amounts,
-            } in usage.0
-            {
-                sum.add(&agent, &target, Amounts::default(), amounts);
-            }
+            usage.0.into_iter().for_each(|used| sum.merge(used));
         }
     }
 
@@ -723,6 +825,7 @@ mod tests {
 
     fn charge(target: &str, time_ns: u64) -> Charge {
         Charge {
+            sums: Sums::new(),
             flow: FlowId([1; 16]),
             activation: ActivationId([2; 32]),
             user: None,
@@ -739,6 +842,7 @@ mod tests {
             tokens: 0,
             cost,
             time_ms: 0,
+            summed: 0,
         }
     }
 

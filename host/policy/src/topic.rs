@@ -89,6 +89,19 @@ impl Pattern {
     pub fn covers(&self, other: &Self) -> bool {
         within(&other.0, &self.0)
     }
+
+    /// Whether some topic matches both patterns.
+    #[must_use]
+    pub fn overlaps(&self, other: &Self) -> bool {
+        let (mut own, mut others) = (self.as_str().split('.'), other.as_str().split('.'));
+        loop {
+            match (own.next(), others.next()) {
+                (None, None) | (Some(">"), Some(_)) | (Some(_), Some(">")) => return true,
+                (Some(one), Some(other)) if one == other || one == "*" || other == "*" => {}
+                _ => return false,
+            }
+        }
+    }
 }
 
 /// Whether `outer` matches every topic that `inner` matches. A literal token is covered by the same

@@ -6,10 +6,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::process::{Command, ExitStatus};
 
-/// The place of the copy in an attended cell.
-pub const WORKSPACE: &str = "/workspace";
-/// The home of the user in every cell.
-pub const HOME: &str = "/home/agent";
+pub use manes_policy::grants::{HOME, WORKSPACE};
 
 /// The work of the first process, which gets the other end of the cell's channel and the variables for commands.
 /// It may use all files of the cell whatever their modes are.

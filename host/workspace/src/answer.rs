@@ -88,6 +88,13 @@ impl Answer {
                     .map(|(_, remark)| remark.to_owned());
                 Self::of_command(ran, undone, limits, fixed.chain(failed).collect())
             }
+            (Done::Link(file), _) => Self {
+                text: format!(
+                    "this path is a link to {file}, for which other rules apply; name that file instead"
+                ),
+                failed: true,
+                ..Self::default()
+            },
             (Done::File(_), Some(stop)) => Self {
                 text: format!("{}, so {UNDONE}", stop.describe(limits).1),
                 failed: true,

@@ -69,7 +69,19 @@ pub fn attend(
         while !shell::wait_for([channel.0.get_ref().as_fd()], IDLE_CHECK) {
             shell.keep_paused(inside);
         }
-        let Order { action, room_bytes } = channel.receive()?;
+        let Order {
+            action,
+            room_bytes,
+            follows_links,
+        } = channel.receive()?;
+        if let Action::Read { path, .. } | Action::Write { path, .. } | Action::Edit { path, .. } =
+            &action
+            && !follows_links
+            && let Some(file) = files::linked(path)
+        {
+            report(&mut channel, Done::Link(file), Ok(Found::default()))?;
+            continue;
+        }
         let is_read = matches!(action, Action::Read { .. });
         let written = match &action {
             Action::Write { path, .. } | Action::Edit { path, .. } => Some(files::resolve(path)),

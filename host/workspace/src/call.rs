@@ -9,9 +9,11 @@ use crate::seats::{Running, Seats};
 use crate::site::Site;
 use crate::tools::Request;
 use crate::wire::{Action, Done, Order, Ran, Report, Stop, mib};
+use manes_engine::journal::RootEvent;
 use manes_engine::provider::GuestContext;
 use manes_ledger::{Ledger, RecordQuery};
 use manes_manifest::WorkspaceScope;
+use manes_policy::classifier::{CallFacts, Classification};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -22,6 +24,8 @@ pub(crate) struct Call {
     pub(crate) guest: GuestContext,
     pub(crate) number: u64,
     pub(crate) key: String,
+    /// The call as the rules have seen it, if they check the file that it names.
+    pub(crate) checked: Option<CallFacts>,
     pub(crate) is_repeated: bool,
     /// It closes when the attempt no longer waits for the result.
     pub(crate) caller: watch::Sender<()>,
@@ -161,6 +165,24 @@ impl Call {
         })
     }
 
+    /// Whether the rules would allow this call without a question, if it named `file`.
+    fn may_use(&self, file: &str) -> bool {
+        let mut call = Classification::local();
+        if let Some(CallFacts::Tool {
+            name,
+            mut arguments,
+        }) = self.checked.clone()
+            && let Some(path) = arguments.get_mut("path")
+        {
+            *path = file.into();
+            call.facts = CallFacts::Tool { name, arguments };
+        }
+        let root = self.guest.journal.subject().root.as_deref();
+        let evidence = root.map(RootEvent::evidence).unwrap_or_default();
+        let decision = self.guest.grants.decide(&call, &evidence);
+        decision.is_allowed() && decision.approvers().is_none()
+    }
+
     /// Returns the sandbox too, if the ledger now contains its files.
     async fn perform(
         &self,
@@ -180,14 +202,24 @@ impl Call {
         };
         let is_command = matches!(action, Action::Run { .. });
         let is_restored = is_command && std::mem::take(&mut running.is_restored);
-        let order = Order {
+        let mut order = Order {
             action,
             room_bytes: mib(limits.recorded_mib).saturating_sub(recorded),
+            follows_links: self.checked.is_none(),
         };
-        let performed = running
-            .sandbox
-            .perform(&order, Some(&mut recorder), self.caller.closed())
-            .await;
+        let performed = loop {
+            let performed = running
+                .sandbox
+                .perform(&order, Some(&mut recorder), self.caller.closed())
+                .await;
+            match &performed {
+                Ok(Report {
+                    done: Done::Link(file),
+                    ..
+                }) if !order.follows_links && self.may_use(file) => order.follows_links = true,
+                _ => break performed,
+            }
+        };
         let traffic = std::mem::take(&mut running.sandbox.traffic);
         let (report, mut running) = match performed {
             Err(_) if self.caller.is_closed() => return Err(cancelled()),

@@ -13,6 +13,7 @@ use manes_engine::providers::tool_source::{
 use manes_format::ids::UserId;
 use manes_ledger::Ledger;
 use manes_manifest::{Manifest, NativeCapabilities};
+use manes_policy::classifier::CallFacts;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -127,7 +128,17 @@ impl Source {
             .await
             .map_err(|why| ToolError::Unavailable(why.to_string()))?;
         let (caller, _waiting) = watch::channel(());
+        let facts = CallFacts::Tool {
+            name: format!("{name}/{}", call.tool),
+            arguments: serde_json::from_str(call.arguments).unwrap_or_default(),
+        };
         let own = Call {
+            checked: call
+                .guest
+                .grants
+                .declared
+                .checks_file(&facts)
+                .then_some(facts),
             ledger: self.ledger.clone(),
             seats: self.seats.clone(),
             site: self.site.clone(),

@@ -78,6 +78,7 @@ pub async fn try_sandbox(manifest: &Manifest, name: &str) -> Result<(), String> 
     let order = Order {
         action,
         room_bytes: u64::MAX,
+        follows_links: true,
     };
     match started
         .map_err(|why| why.to_string())?

@@ -22,6 +22,8 @@ pub(crate) struct Order {
     pub(crate) action: Action,
     /// The most that its changes may add to the ledger.
     pub(crate) room_bytes: u64,
+    /// If not, a path that leads through a link gets [`Done::Link`].
+    pub(crate) follows_links: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -57,6 +59,8 @@ pub(crate) struct Report {
 pub(crate) enum Done {
     Command(Ran),
     File(Result<String, String>),
+    /// Nothing was done, because the path is a link to this file.
+    Link(String),
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]

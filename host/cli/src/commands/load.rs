@@ -62,6 +62,7 @@ pub(crate) async fn apply(global: &Global) -> anyhow::Result<CommandExit> {
         ("changed", &reply.changed),
         ("removed", &reply.removed),
         ("waiting", &reply.waiting),
+        ("changed settings", &reply.settings),
     ];
     let parts = parts.iter().filter(|(_, names)| !names.is_empty());
     let parts: Vec<String> = parts

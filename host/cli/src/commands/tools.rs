@@ -185,6 +185,27 @@ pub(super) async fn catalog(
     Ok((catalog, missing))
 }
 
+/// The schemas that decisions need, as far as they are known without starting a server.
+pub(super) async fn schemas(global: &Global, manifest: &Manifest) -> anyhow::Result<Catalog> {
+    let accepted = AcceptedTools::read(&manifest.folder).map_err(anyhow::Error::msg)?;
+    let is_new =
+        |server: &str| manifest.mcp.contains_key(server) && !accepted.0.contains_key(server);
+    let is_wanted = |server: &str| manifest.names_tools_of(server) && !is_new(server);
+    let (catalog, missing) = catalog(global, manifest, is_wanted).await?;
+    let unlisted = manifest
+        .mcp
+        .keys()
+        .filter(|server| manifest.names_tools_of(server) && is_new(server))
+        .map(|server| format!("{server} has not listed its tools yet"));
+    for why in missing.into_iter().chain(unlisted) {
+        print_note!(
+            "this leaves out the defaults and types of some arguments: {}",
+            render::plain(&why)
+        );
+    }
+    Ok(catalog)
+}
+
 async fn of_server(
     manifest: &Manifest,
     server: &str,

@@ -9,7 +9,8 @@ use crate::scheduling::slots::WaitEnd;
 use crate::shared::leader::{BudgetChoice, BudgetRequest};
 use crate::shared::spending::{Allowance, CallCharge, CostRange, Reservation};
 use manes_format::value::Value;
-use manes_policy::budget::Amounts;
+use manes_policy::budget::{Amounts, Sums};
+use manes_policy::classifier::CallClassifier;
 
 /// After a wait of this length, a worker asks whether other calls have used up a budget in minutes.
 const LONG_WAIT_NS: u64 = 100_000_000;
@@ -21,6 +22,22 @@ impl CallPath {
         model.filter(|_| !self.journal.is_replaying())
     }
 
+    /// What a call of `target` adds to the budgets over arguments. A person may have changed `args` since the decision.
+    pub(super) fn sums(
+        &self,
+        call: &CallRecord<'_>,
+        target: &str,
+        args: &[Value],
+    ) -> Result<Sums, String> {
+        let budgets = &self.journal.subject().budgets;
+        if budgets.sums_of(target).next().is_none() {
+            return Ok(Sums::new());
+        }
+        let facts = CallClassifier::new().classify(&call.function, args).facts;
+        let grants = self.grants().find(|grants| grants.budgets == *budgets);
+        grants.unwrap_or(&self.grants).sums(budgets, &facts)
+    }
+
     /// Reserves the cost of a call if it has a tool or a model as its `target`, and waits for a turn at its `gate`.
     pub(super) async fn admit(
         &mut self,
@@ -29,6 +46,8 @@ impl CallPath {
         gate: Option<Gate>,
         args: &[Value],
     ) -> Result<(Reservation, Option<GatePass>), Refusal> {
+        let sums = target.map_or_else(|| Ok(Sums::new()), |target| self.sums(call, target, args));
+        let sums = sums.map_err(|why| Refusal::Answer(AbortReason::Budget(why)))?;
         let model = self.helping_model(call).map(str::to_owned);
         let cost = match &self.journal.subject().shared.leader {
             // Only capabilities of the leader have such a model.
@@ -40,7 +59,12 @@ impl CallPath {
             _ => self.providers.cost(&call.provider, &call.function, args),
         };
         match self
-            .admit_at(cost, call, target.or(model.as_deref()), gate.as_ref())
+            .admit_at(
+                (cost, &sums),
+                call,
+                target.or(model.as_deref()),
+                gate.as_ref(),
+            )
             .await
         {
             Err(Refusal::Answer(_)) if cost.is_optional => {}
@@ -48,7 +72,7 @@ impl CallPath {
         }
         // Without its model, a tool still counts as a call.
         let (mut reservation, pass) = self
-            .admit_at(CostRange::NOTHING, call, target, gate.as_ref())
+            .admit_at((CostRange::NOTHING, &sums), call, target, gate.as_ref())
             .await?;
         reservation.allowance = Allowance::NOTHING;
         Ok((reservation, pass))
@@ -56,7 +80,7 @@ impl CallPath {
 
     async fn admit_at(
         &mut self,
-        cost: CostRange,
+        (cost, sums): (CostRange, &Sums),
         call: &mut CallRecord<'_>,
         target: Option<&str>,
         gate: Option<&Gate>,
@@ -72,7 +96,7 @@ impl CallPath {
                 if let Some(target) = target {
                     let needed = charge.insert(attempt.call_charge(
                         target,
-                        cost,
+                        (cost, sums.clone()),
                         call.earlier.is_some(),
                         clock.now_ns(),
                     )?);

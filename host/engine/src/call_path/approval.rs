@@ -256,11 +256,20 @@ impl CallPath {
         if let Err(behind) = self.rehearse().await {
             return Refusal::End(behind);
         }
+        let mut origins = self.evidence().origins(&arguments);
+        let grants = self.grants().chain(&self.newer_grants);
+        let arguments = grants.fold(arguments, |shown, grants| {
+            grants.declared.shown(facts, &shown)
+        });
+        for path in self.evidence().origins(&arguments).into_keys() {
+            let default = || Some("the defaults of the tool".to_owned());
+            origins.entry(path).or_insert_with(default);
+        }
         let question = QuestionBody {
             key,
             args: call.args.to_vec(),
             about: facts.to_string(),
-            origins: self.evidence().origins(&arguments),
+            origins,
             arguments,
             until_ns: self.journal().system().clock.now_ns()
                 + answer_time_s(&approvers).saturating_mul(1_000_000_000),

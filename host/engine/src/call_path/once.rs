@@ -38,7 +38,7 @@ impl CallPath {
         let denied = |why: String| AbortReason::Denied(format!("{facts} is allowed only {why}"));
         let values = self
             .newest_grants()
-            .used_once(facts)
+            .used_once(facts, &self.evidence())
             .map_err(|why| Refusal::Deny(denied(why)))?;
         if values.is_empty() {
             return Ok(Stepped::Done(None));

@@ -335,7 +335,7 @@ impl AnnouncedCall<'_> {
             intent,
             approval,
             claim,
-            reservation,
+            mut reservation,
             since,
             effects,
             ..
@@ -367,14 +367,17 @@ impl AnnouncedCall<'_> {
         let has_failed = matches!(result, Ok(Some(Value::Result(Err(_)))));
         if has_failed && attempt.effects.of(call.agent_call()) > effects {
             call.notes = Some(json!({ HAS_WRITTEN: true }));
-        } else if let Some(claim) = claim.filter(|_| {
-            (has_failed || is_refused_request(&facts, &result)) && call.earlier.is_none()
-        }) && call
-            .notes
-            .as_ref()
-            .is_none_or(|notes| notes.get(MAY_HAVE_WRITTEN).is_none())
+        } else if (has_failed || is_refused_request(&facts, &result))
+            && call.earlier.is_none()
+            && call
+                .notes
+                .as_ref()
+                .is_none_or(|notes| notes.get(MAY_HAVE_WRITTEN).is_none())
         {
-            boxed(|| once::give_back(journal, claim)).await;
+            reservation.free_sums();
+            if let Some(claim) = claim {
+                boxed(|| once::give_back(journal, claim)).await;
+            }
         }
         if let Some(approval) = &approval {
             call.notes = Some(approval.add_to(call.notes.take()));

@@ -45,10 +45,12 @@ impl CallPath {
         } else {
             cost
         };
+        let target = facts.target()?;
+        let sums = self.sums(call, target, args).ok()?;
         let now = self.journal.system().clock.now_ns();
         self.journal
             .subject()
-            .call_charge(facts.target()?, cost, call.earlier.is_some(), now)
+            .call_charge(target, (cost, sums), call.earlier.is_some(), now)
             .ok()
     }
 

@@ -8,7 +8,7 @@ use crate::scheduling::quota::Quota;
 use crate::scheduling::slots::Wait;
 use crate::shared::leader::{BudgetChoice, BudgetRequest, Leader};
 use crate::shared::spending::{CallCharge, CostRange, Reservation};
-use manes_policy::budget::{Amounts, Charge};
+use manes_policy::budget::{Amounts, Charge, Sums};
 
 impl AttemptContext {
     /// The amounts that a call of `target` needs. A repeated call counts once, and can cost money again.
@@ -18,7 +18,7 @@ impl AttemptContext {
     pub(crate) fn call_charge(
         &self,
         target: &str,
-        cost: CostRange,
+        (cost, sums): (CostRange, Sums),
         is_repeated: bool,
         now_ns: u64,
     ) -> Result<CallCharge, String> {
@@ -29,10 +29,14 @@ impl AttemptContext {
             ));
         }
         Ok(CallCharge {
-            charge: self.charge(target, now_ns),
             amounts: Amounts {
                 calls: (!is_repeated).into(),
+                summed: (!is_repeated && !sums.is_empty()).into(),
                 ..cost.needed.into()
+            },
+            charge: Charge {
+                sums,
+                ..self.charge(target, now_ns)
             },
         })
     }
@@ -163,6 +167,7 @@ impl AttemptContext {
             agent: self.agent.clone(),
             target: target.to_owned(),
             time_ns,
+            sums: Sums::new(),
         }
     }
 }

@@ -467,6 +467,9 @@ impl Journal {
                 .filter(|target| !target.is_empty() || amounts.calls > 0),
             tokens: some(amounts.tokens),
             cost: some(amounts.cost),
+            sums: charge
+                .filter(|_| amounts.summed > 0)
+                .map(|charge| charge.charge.sums.clone().into_iter().collect()),
             elapsed_ns: some(amounts.time_ms * 1_000_000),
             cause: Some(cause),
             activation: Some(self.subject.activation),

@@ -218,8 +218,12 @@ impl SharedSpending {
         all: Amounts,
         has_budgets: bool,
     ) -> Reservation {
-        // A call counts as a call whatever it costs.
-        let returnable = has_budgets.then_some(Amounts { calls: 0, ..all });
+        // A call counts as a call whatever it costs, and its arguments are known in advance.
+        let returnable = has_budgets.then_some(Amounts {
+            calls: 0,
+            summed: 0,
+            ..all
+        });
         if let Some(returnable) = returnable {
             state
                 .reserved
@@ -297,6 +301,13 @@ impl Reservation {
         }
     }
 
+    /// Lets the arguments of a call that has certainly changed nothing count for no sum.
+    pub(crate) fn free_sums(&mut self) {
+        if let Some(held) = &mut self.held {
+            held.call.amounts.summed = 0;
+        }
+    }
+
     /// Replaces the reserved amounts by the real ones, and returns these.
     pub(crate) fn settle(self, cost: Option<CallCost>, time_ms: u64) -> Amounts {
         self.held.map_or_else(Amounts::default, |mut held| {
@@ -308,6 +319,7 @@ impl Reservation {
             };
             held.used = Amounts {
                 calls: needed.calls,
+                summed: needed.summed,
                 time_ms,
                 ..cost.map_or(unknown, Amounts::from)
             };
@@ -456,6 +468,7 @@ mod tests {
             agent: "a".to_owned(),
             target: "default".to_owned(),
             time_ns: 0,
+            sums: Default::default(),
         };
         let call = CallCharge {
             charge,

@@ -4,7 +4,7 @@ use crate::{Invalid, Manifest};
 use manes_engine::content::own;
 use manes_policy::budget::Budget;
 use manes_policy::classifier::DEFAULT_MODEL;
-use manes_policy::grants::{ANSWER_SECONDS_MAX, PEOPLE, RESTRICT, Rule};
+use manes_policy::grants::{ANSWER_SECONDS_MAX, PEOPLE, RESTRICT, Restriction, Rule};
 
 impl Manifest {
     /// Refuses `once` in the lists of rules where it would have no effect.
@@ -100,6 +100,24 @@ impl Manifest {
             }
             None => name.contains('*') || name == DEFAULT_MODEL || self.model.contains_key(name),
         };
+        let of_flows = self.flow.iter();
+        let of_flows = of_flows
+            .map(|(topic, rules)| (vec!["flow", topic.as_str(), RESTRICT], &rules.restrict));
+        for (path, lines) in of_flows.chain([(vec![RESTRICT], &self.restrict)]) {
+            let mut tools = lines.iter().filter_map(Restriction::tool);
+            let why = match tools.find(|name| !is_known(name)) {
+                None => continue,
+                Some(name) if name.split('/').next() == Some(own::SERVER) => {
+                    format!(
+                        "{name:?} belongs to one program, so restrict it in the section of that program"
+                    )
+                }
+                Some(name) => {
+                    format!("{name:?} matches nothing, because no section offers these tools")
+                }
+            };
+            return Err(Invalid::at(&path, why));
+        }
         for (topic, rules) in &self.flow {
             for rule in rules.memory.iter().flatten() {
                 let path = ["flow", topic.as_str(), "memory"];

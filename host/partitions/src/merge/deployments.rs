@@ -1,7 +1,6 @@
 //! The agents of a service, with the work and the budgets of all partitions.
 
 use manes_api::{AgentView, AgentWithComponent, BudgetView, DeploymentsView};
-use manes_engine::content::shares;
 use manes_policy::budget::{dollars, millionths};
 use manes_runtime::manifest::Manifest;
 use std::collections::BTreeMap;
@@ -78,6 +77,9 @@ fn add_spending(sum: &mut BudgetView, others: &[BudgetView]) {
 fn add_amounts(one: &str, other: &str) -> Option<String> {
     Some(match one.strip_prefix('$').zip(other.strip_prefix('$')) {
         Some((one, other)) => dollars(millionths(one)?.saturating_add(millionths(other)?)),
+        None if one.contains('.') || other.contains('.') => {
+            dollars(millionths(one)?.saturating_add(millionths(other)?)).replace('$', "")
+        }
         None => u64::saturating_add(one.parse().ok()?, other.parse().ok()?).to_string(),
     })
 }
@@ -93,7 +95,8 @@ fn name_whole_budgets(agent: &mut AgentWithComponent, manifest: &Manifest) {
             own
         };
         let whole = written.into_iter().flatten().find(|whole| {
-            shares::of_budget(whole, count)
+            whole
+                .share(count)
                 .is_some_and(|share| view.budget.starts_with(&share.to_string()))
         });
         if let Some(whole) = whole {

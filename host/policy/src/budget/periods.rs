@@ -17,7 +17,7 @@ impl Periods {
     pub(super) fn replace(&mut self, charge: &Charge, reserved: Amounts, used: Amounts) {
         for (periods, number) in self.0.iter_mut().zip(periods(charge.time_ns)) {
             let usage = periods.entry(number).or_default();
-            usage.add(&charge.agent, &charge.target, reserved, used);
+            usage.add(charge, reserved, used);
             if periods.len() > PERIODS_MAX
                 && let Some(farthest) = periods
                     .keys()

@@ -3,7 +3,7 @@
 //! ```text
 //! conditions = ["if" condition {"and" condition}] ["ask" [group]]
 //! condition  = path ["?"] test
-//! test       = ("=" | "<" | "<=" | ">" | ">=") value  |  "in" value {"," value}  |  "from" source {"," source}
+//! test       = ("=" | "<" | "<=" | ">" | ">=") value  |  ("in" | "like") value {"," value}  |  "from" source {"," source}
 //! path       = name {"." name}
 //! value      = "user" | number | "text" | 'text' | word     text and words can contain the wildcard *
 //! source     = "event" ["." path] | "tools" name
@@ -18,12 +18,16 @@
 //!
 //! Some programs ignore the case of names. So no condition holds if `IBAN` is an argument beside or instead of `iban`.
 
+mod forms;
 mod logic;
 mod trigger;
 
+pub(super) use forms::{Form, decimal, plain_file};
+pub use forms::{HOME, WORKSPACE};
+
 use super::evidence::{Evidence, EvidenceSource, SourceText, Spelling, come_from};
 use crate::classifier::excerpt;
-use crate::wildcard::matches_text;
+use crate::wildcard::{address, matches_narrowly, matches_text, names_domain};
 use serde_json::Value as Json;
 use std::fmt;
 use std::str::FromStr;
@@ -58,6 +62,8 @@ struct Condition {
     /// Whether the condition holds without the argument.
     is_optional: bool,
     check: Check,
+    /// How the tool reads the argument. The text of a rule does not contain this.
+    form: Form,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,6 +88,8 @@ struct Constant {
     /// The value without quotes.
     text: String,
     is_quoted: bool,
+    /// True after `like`.
+    is_narrow: bool,
 }
 
 /// The position of ` ask` in a rule without conditions.
@@ -393,7 +401,7 @@ impl Condition {
             Some(user) => {
                 (value.is_string() || value.is_u64() || value.is_i64()) && text_of(value) == user
             }
-            None => constant.compares(comparison, value),
+            None => self.form.meets(constant, comparison, value),
         };
         match &self.check {
             Check::Compare(comparison, constant) => compares(constant, *comparison),
@@ -428,9 +436,8 @@ impl Condition {
             Check::Compare(Comparison::Equal, _) | Check::OneOf(_) | Check::From(_) => return None,
         };
         Some(Self {
-            path: self.path.clone(),
-            is_optional: self.is_optional,
             check,
+            ..self.clone()
         })
     }
 
@@ -475,6 +482,21 @@ pub(super) fn text_of(value: &Json) -> String {
 }
 
 impl Constant {
+    const fn new(text: String, is_quoted: bool) -> Self {
+        Self {
+            text,
+            is_quoted,
+            is_narrow: false,
+        }
+    }
+
+    fn matches(&self, text: &str) -> bool {
+        match self.is_narrow {
+            true => matches_narrowly(&self.text, text),
+            false => matches_text(&self.text, text),
+        }
+    }
+
     fn of(value: &Json) -> Option<Self> {
         let text = match value {
             Json::String(text) if !text.contains(['*', '"']) => text.clone(),
@@ -482,7 +504,7 @@ impl Constant {
             _ => return None,
         };
         let is_quoted = value.is_string() && !is_word(&text);
-        Some(Self { text, is_quoted })
+        Some(Self::new(text, is_quoted))
     }
 
     fn is_user(&self) -> bool {
@@ -510,7 +532,7 @@ impl Constant {
         }
         comparison == Comparison::Equal
             && (value.is_string() || value.is_boolean())
-            && matches_text(&self.text, &text_of(value))
+            && self.matches(&text_of(value))
     }
 }
 
@@ -634,6 +656,12 @@ impl ConditionReader<'_> {
                 constants.push(self.constant()?);
             }
             Check::OneOf(constants)
+        } else if self.word("like") {
+            let mut patterns = vec![self.narrow_pattern()?];
+            while self.symbol(",") {
+                patterns.push(self.narrow_pattern()?);
+            }
+            Check::OneOf(patterns)
         } else if self.word("from") {
             let mut sources = vec![self.source()?];
             while self.symbol(",") {
@@ -641,12 +669,28 @@ impl ConditionReader<'_> {
             }
             Check::From(sources)
         } else {
-            return Err(self.expected("one of = < <= > >= in from is expected here"));
+            return Err(self.expected("one of = < <= > >= in like from is expected here"));
         };
         Ok(Condition {
             path,
             is_optional,
             check,
+            form: Form::Plain,
+        })
+    }
+
+    fn narrow_pattern(&mut self) -> Result<Constant, ConditionError> {
+        let before = self.rest;
+        let constant = self.constant()?;
+        if address(&constant.text).is_some_and(|[_, host, _]| !names_domain(host)) {
+            self.rest = before;
+            return Err(self.expected(
+                "in a host, `*` can stand only for a subdomain or the port, as in https://*.example.com/*",
+            ));
+        }
+        Ok(Constant {
+            is_narrow: true,
+            ..constant
         })
     }
 
@@ -660,10 +704,7 @@ impl ConditionReader<'_> {
                 .split_once(quote)
                 .ok_or_else(|| self.expected("the text has no closing quote"))?;
             self.rest = rest;
-            return Ok(Constant {
-                text: inner.to_owned(),
-                is_quoted: true,
-            });
+            return Ok(Constant::new(inner.to_owned(), true));
         }
         let end = text.find(|c: char| c.is_whitespace() || c == ',');
         let (word, rest) = text.split_at(end.unwrap_or(text.len()));
@@ -671,10 +712,7 @@ impl ConditionReader<'_> {
             return Err(self.expected("a number, a word or a text in quotes is expected here"));
         }
         self.rest = rest;
-        Ok(Constant {
-            text: word.to_owned(),
-            is_quoted: false,
-        })
+        Ok(Constant::new(word.to_owned(), false))
     }
 
     fn source(&mut self) -> Result<EvidenceSource, ConditionError> {
@@ -726,8 +764,10 @@ impl fmt::Display for Condition {
                 write!(f, " {symbol} {constant}")
             }
             Check::OneOf(constants) => {
+                let is_narrow = constants.iter().any(|constant| constant.is_narrow);
+                let word = if is_narrow { "like" } else { "in" };
                 let constants: Vec<String> = constants.iter().map(ToString::to_string).collect();
-                write!(f, " in {}", constants.join(", "))
+                write!(f, " {word} {}", constants.join(", "))
             }
             Check::From(sources) => {
                 let sources: Vec<String> = sources.iter().map(ToString::to_string).collect();
@@ -921,7 +961,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn written_conditions_read_back(text in "[ab.]{1,3} ?(=|<=|in|from) ?('x y'|\"z\"|w\\*|7|event|event.a|tools c/\\*)(, ?(9|v))?( and c = 1)?( ask( ops)?)?") {
+        fn written_conditions_read_back(text in "[ab.]{1,3} ?(=|<=|in|like|from) ?('x y'|\"z\"|w\\*|7|event|event.a|tools c/\\*)(, ?(9|v))?( and c = 1)?( ask( ops)?)?") {
             if let Ok(conditions) = text.parse::<Conditions>() {
                 let written = conditions.to_string();
                 let read = written.strip_prefix(" if ").unwrap().parse::<Conditions>();

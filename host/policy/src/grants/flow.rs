@@ -3,6 +3,7 @@
 use super::capability::CapabilityGrant;
 use super::http::HttpGrant;
 use super::publish::PublishGrant;
+use super::restriction::Restriction;
 use super::rule::Rule;
 use crate::classifier::CallFacts;
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,10 @@ pub struct FlowRules {
     /// Keys in the memory that the agents may use.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory: Option<Vec<Rule>>,
+    /// [Restrictions](rules.md#restrictions) on the calls of all agents in these flows.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = [["shop/refund ask if amount > 50"]])))]
+    pub restrict: Vec<Restriction>,
 }
 
 impl FlowRules {

@@ -38,7 +38,7 @@ text!(PublishGrant, {
     "pattern": r"^(?=[^ ]{1,256}( |$))((\*|[!-)+-\-/-=?-~]+)(\.(\*|[!-)+-\-/-=?-~]+)){0,15}(\.>)?|>)( +if .+)?$"
 });
 text!(Budget, {
-    "pattern": r"^ *([$][0-9]+([.][0-9]+)?|[0-9]+ +(tokens?|calls?|events?|minutes?))( of [^ ]+)? per (activation|flow|(user per )?(hour|day|month)) *$"
+    "pattern": r"^ *(([$][0-9]+([.][0-9]+)?|[0-9]+ +(tokens?|calls?|events?|minutes?))( of [^ ]+)?|[0-9]+([.][0-9]+)? +[^ ]+ of [^ ]*/[^ ]*) per (activation|flow|(user per )?(hour|day|month)) *$"
 });
 text!(Rule, { "pattern": r"^[^ ]+( +if .+| +ask( +[A-Za-z0-9_-]+)?)?( +once per .+)?$" });
 text!(Restriction, { "pattern": r"^([A-Z*_-]+ +)?[^ ]+/[^ ]* +(only +if .+|once +per .+|(never|ask( +[A-Za-z0-9_-]+)?)( +(if|unless) .+)?)$" });

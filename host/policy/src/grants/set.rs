@@ -8,6 +8,7 @@ use super::capability::{CapabilityGrant, OnUnknown};
 use super::conditional::{self, ConditionalGrant, covering, memory_arguments, request_arguments};
 use super::conditions::{Approval, Conditions};
 use super::decision::Decision;
+use super::declared::Declared;
 use super::directory::{DirectoryGrant, required_access};
 use super::effects::EffectClaims;
 use super::evidence::Evidence;
@@ -72,6 +73,9 @@ pub struct Grants {
     /// Names of the credentials that the agent may send in requests, without reading them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<String>,
+    /// What the schemas of tools say about the arguments that these rules read. A manifest does not contain this.
+    #[serde(skip_serializing_if = "Declared::is_empty")]
+    pub declared: Declared,
 }
 
 /// The beginning of the names of tools that ask people. `people/finance` asks the group `finance`.
@@ -82,7 +86,51 @@ impl Grants {
     /// call.
     #[must_use]
     pub fn decide(&self, classification: &Classification, evidence: &Evidence) -> Decision {
-        let facts = &classification.facts;
+        self.decide_declared(&classification.facts, evidence)
+    }
+
+    /// The restrictions of the agent, and those of the flows whose topics are wanted.
+    fn restrictions_in<'a>(
+        &'a self,
+        is_wanted: impl Fn(&Pattern) -> bool + 'a,
+    ) -> impl Iterator<Item = &'a Restriction> {
+        let flows = self.flows.iter().filter(move |(topic, _)| is_wanted(topic));
+        let of_flows = flows.flat_map(|(_, rules)| &rules.restrict);
+        self.restrict.iter().chain(of_flows)
+    }
+
+    /// The restrictions that apply in any flow.
+    pub fn restrictions(&self) -> impl Iterator<Item = &Restriction> {
+        self.restrictions_in(|_| true)
+    }
+
+    /// Changes all conditions on the arguments of tools and capabilities.
+    pub(super) fn change_conditions(&mut self, change: &dyn Fn(&mut Conditions)) {
+        fn of_grants<G: ConditionalGrant>(grants: &mut [G], change: &dyn Fn(&mut Conditions)) {
+            for grant in grants {
+                let mut conditions = grant.conditions().clone();
+                change(&mut conditions);
+                *grant = grant.clone().with_conditions(conditions);
+            }
+        }
+        of_grants(&mut self.tools, change);
+        of_grants(&mut self.capabilities, change);
+        let mut restrictions = Vec::from_iter(&mut self.restrict);
+        for rules in self.flows.values_mut() {
+            of_grants(rules.tools.as_deref_mut().unwrap_or_default(), change);
+            of_grants(
+                rules.capabilities.as_deref_mut().unwrap_or_default(),
+                change,
+            );
+            restrictions.extend(&mut rules.restrict);
+        }
+        for restriction in restrictions {
+            change(&mut restriction.when);
+            restriction.unless.iter_mut().for_each(change);
+        }
+    }
+
+    pub(super) fn decide_written(&self, facts: &CallFacts, evidence: &Evidence) -> Decision {
         let rules = self.flows.iter();
         let mut rules = rules.filter(|(topic, _)| evidence.is_in_flow(topic));
         if let CallFacts::Event {
@@ -97,8 +145,7 @@ impl Grants {
             .filter_map(|(topic, rules)| rules.decide(topic, facts, evidence))
             .fold(self.decide_facts(facts, evidence), Decision::and);
         let restricted = self
-            .restrict
-            .iter()
+            .restrictions_in(|topic| evidence.is_in_flow(topic))
             .filter_map(|restriction| restriction.decide(facts, evidence));
         match restricted.reduce(Decision::and) {
             None => granted,
@@ -112,7 +159,22 @@ impl Grants {
     ///
     /// # Errors
     /// The arguments do not identify the call. The text begins with the rule.
-    pub fn used_once(&self, facts: &CallFacts) -> Result<Vec<UsedValue>, String> {
+    pub fn used_once(
+        &self,
+        facts: &CallFacts,
+        evidence: &Evidence,
+    ) -> Result<Vec<UsedValue>, String> {
+        let plain;
+        let facts = match facts {
+            CallFacts::Tool { name, arguments } if self.declared.checks_file(facts) => {
+                plain = CallFacts::Tool {
+                    name: name.clone(),
+                    arguments: self.declared.with_plain_files(facts, arguments),
+                };
+                &plain
+            }
+            _ => facts,
+        };
         let mut used = Vec::new();
         if let CallFacts::Tool { name, arguments } = facts {
             for once in self
@@ -124,7 +186,7 @@ impl Grants {
                 used.extend(once.used(name, arguments)?);
             }
         }
-        for restriction in &self.restrict {
+        for restriction in self.restrictions_in(|topic| evidence.is_in_flow(topic)) {
             used.extend(restriction.used(facts)?);
         }
         Ok(used)
@@ -150,7 +212,7 @@ impl Grants {
             .iter()
             .chain(of_flows)
             .any(|grant| grant.conditions().approval().is_some())
-            || self.restrict.iter().any(|line| {
+            || self.restrictions().any(|line| {
                 line.reads_body()
                     || (line.asks_or_counts() && matches!(line.target, Target::Request(_)))
             })
@@ -196,9 +258,9 @@ impl Grants {
             CallFacts::Capability { .. } => {
                 need(&self.capabilities)
                     || flows.any(|rules| rules.capabilities.as_deref().is_some_and(need))
-                    || self.restrict.iter().any(|line| line.covers(facts))
+                    || self.restrictions().any(|line| line.covers(facts))
             }
-            CallFacts::Http { .. } => self.restrict.iter().any(|line| line.covers(facts)),
+            CallFacts::Http { .. } => self.restrictions().any(|line| line.covers(facts)),
             _ => false,
         }
     }
@@ -266,7 +328,7 @@ impl Grants {
             .chain(of(&self.models))
             .chain(of(&self.tools))
             .chain(of(&self.http))
-            .chain(self.restrict.iter().filter_map(Restriction::approval))
+            .chain(self.restrictions().filter_map(Restriction::approval))
             .chain(flows)
     }
 

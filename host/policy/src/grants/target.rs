@@ -18,6 +18,17 @@ pub(super) enum Target {
 }
 
 impl Target {
+    /// A tool of a server, or a function of an interface.
+    pub(super) fn in_catalog(server: &str, name: &str) -> Self {
+        match server.contains(':') {
+            true => Self::Function {
+                interface: server.to_owned(),
+                name: name.to_owned(),
+            },
+            false => Self::Tool(format!("{server}/{name}")),
+        }
+    }
+
     /// The list of the manifest that grants such calls.
     pub(super) const fn key(&self) -> &'static str {
         match self {
@@ -78,6 +89,17 @@ impl Target {
                 name: narrower(name, other)?,
             }),
             _ => None,
+        }
+    }
+
+    /// Whether both targets may name the same call.
+    pub(super) fn overlaps(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Model(own), Self::Model(other)) | (Self::Memory(own), Self::Memory(other)) => {
+                overlap(own, other)
+            }
+            (Self::Topic(own), Self::Topic(other)) => own.overlaps(other),
+            _ => self.part_of(other).is_some(),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Whole policies: examples, and random ones against an oracle that knows neither their text nor their parser.
 
+mod declared;
 mod oracle;
 
 use super::*;
@@ -38,7 +39,7 @@ fn policy<'a>(grants: &'a Grants, catalog: &'a Catalog) -> Policy<'a> {
 
 fn shop() -> Catalog {
     let refund = json!({
-        "properties": { "amount": { "type": "number" }, "order": { "type": "string" }, "to": { "$ref": "#/$defs/to" } },
+        "properties": { "amount": { "type": "number" }, "order": { "type": "string" }, "due": { "type": "string", "format": "date" }, "to": { "$ref": "#/$defs/to" } },
         "$defs": { "to": { "properties": { "way": { "anyOf": [{ "enum": ["card", "cash"] }, { "type": "null" }] } } } },
     });
     [(
@@ -213,7 +214,7 @@ fn a_request_is_read_as_any_server_may_read_it() {
     }
     let used = |address, path| {
         grants(json!({ "restrict": [format!("{address} once per segment.2")] }))
-            .used_once(&post(path, json!(null)))
+            .used_once(&post(path, json!(null)), &Evidence::default())
             .unwrap()
             .remove(0)
     };
@@ -227,7 +228,7 @@ fn a_request_is_read_as_any_server_may_read_it() {
 fn once_keeps_the_hash_of_version_0_4() {
     let used = |key: &str, order| {
         grants(json!({ key: ["a/b once per n"] }))
-            .used_once(&tool("a/b", json!({ "n": order })))
+            .used_once(&tool("a/b", json!({ "n": order })), &Evidence::default())
             .unwrap()
             .remove(0)
     };
@@ -327,7 +328,8 @@ fn a_mistake_is_reported_with_its_correction() {
             "shop/refund never if to.way = cach",
             "did you mean cash?",
         ),
-        ("shop/*", "shop/refund ask if order > 5", "it is a text"),
+        ("shop/*", "shop/refund ask if order > 5", ""),
+        ("shop/*", "shop/refund ask if due > 5", "it is a text"),
         (
             "shop/*",
             "shop/refund never if amount < 0 and amount > 9",
@@ -356,7 +358,7 @@ fn a_mistake_is_reported_with_its_correction() {
             "",
             "",
         ),
-        ("shop/orders", "shop/refund never", ""),
+        ("shop/orders", "shop/refund never", "as a precaution"),
     ] {
         let [tools, restrict] =
             [tools, restrict].map(|list| Vec::from_iter(list.split_terminator('|')));

@@ -32,10 +32,12 @@ pub(crate) fn count(
         user: envelope.user,
         target: envelope.target.clone().unwrap_or_default(),
         time_ns: envelope.time_ns,
+        sums: envelope.sums.iter().flatten().cloned().collect(),
     });
     let amounts = Amounts {
         // A repeated call counts once. It can cost money again.
         calls: (envelope.target.is_some() && envelope.earlier.is_none()).into(),
+        summed: envelope.sums.is_some().into(),
         events: 0,
         tokens: envelope.tokens.unwrap_or_default(),
         cost: envelope.cost.unwrap_or_default(),

@@ -4,14 +4,14 @@ use super::{ReplayedAttempt, ReplayedFlow};
 use crate::attempt_record::AttemptRecord;
 use crate::manifest::Manifest;
 use manes_api::{PolicyDifference, PolicyReply};
-use manes_policy::grants::Decision;
+use manes_policy::grants::{Catalog, Decision};
 use manes_policy::toml::quoted;
 
 /// Checks the calls and events of a flow against `manifest`. With `agent`, only those of one agent.
 #[must_use]
 pub fn compare(
     replayed: ReplayedFlow<'_>,
-    manifest: &Manifest,
+    (manifest, catalog): (&Manifest, &Catalog),
     agent: Option<&str>,
 ) -> PolicyReply {
     let mut reply = PolicyReply {
@@ -24,12 +24,16 @@ pub fn compare(
     let is_wanted =
         |replayed: &&ReplayedAttempt<'_>| agent.is_none_or(|only| only == replayed.attempt.agent());
     for replayed in replayed.attempts.iter().filter(is_wanted) {
-        check(replayed, manifest, &mut reply);
+        check(replayed, (manifest, catalog), &mut reply);
     }
     reply
 }
 
-fn check(replayed: &ReplayedAttempt<'_>, manifest: &Manifest, reply: &mut PolicyReply) {
+fn check(
+    replayed: &ReplayedAttempt<'_>,
+    (manifest, catalog): (&Manifest, &Catalog),
+    reply: &mut PolicyReply,
+) {
     let ReplayedAttempt { attempt, calls } = replayed;
     let name = attempt.agent();
     let allowed = || calls.iter().filter(|call| call.decision.is_allowed());
@@ -56,7 +60,7 @@ fn check(replayed: &ReplayedAttempt<'_>, manifest: &Manifest, reply: &mut Policy
             .denied
             .push(difference(attempt, None, None, &action, &decision));
     }
-    let grants = manifest.agent_grants(section);
+    let grants = manifest.with_declared(manifest.agent_grants(section), catalog);
     let evidence = grants.need_evidence().then(|| attempt.evidence());
     let evidence = evidence.unwrap_or_default();
     for call in calls {

@@ -221,7 +221,7 @@ impl Host {
                 return Ok(Some(POSTPONED));
             }
         }
-        if !removal.retold.is_empty() && self.older_host().await?.is_some() {
+        if !removal.retold.is_empty() && self.older_host(super::Release::V0_4).await?.is_some() {
             return Ok(Some(UPGRADING));
         }
         let (manifest, all, after) = (self.manifest(), all.to_vec(), removal.after);

@@ -195,9 +195,11 @@ impl Host {
             versions: Vec::new(),
             changes: Vec::new(),
         };
+        plan.list_known();
         for name in names {
             if let Some(grants) = capability_grants.get(&name) {
-                Box::pin(self.plan_capability(registry, &mut plan, &name, grants)).await?;
+                let grants = plan.manifest.with_declared(grants.clone(), &plan.catalog);
+                Box::pin(self.plan_capability(registry, &mut plan, &name, &grants)).await?;
             }
         }
         if uses_tools {
@@ -208,11 +210,13 @@ impl Host {
             })?;
             plan.native.push(tools);
         }
+        Box::pin(self.list_component_tools(&mut plan)).await;
         for (name, grants) in agent_grants {
+            let grants = plan.manifest.with_declared(grants, &plan.catalog);
             Box::pin(self.check_tools(&mut plan, &name, &grants)).await?;
             self.plan_agent(registry, &mut plan, &name, &grants)?;
         }
-        Box::pin(self.review_rules(&mut plan)).await?;
+        self.review_rules(&mut plan)?;
         self.plan_removals(registry, &mut plan)?;
         self.plan_appends(registry, &mut plan)?;
         Ok(plan)

@@ -119,6 +119,29 @@ fn compare(
             .zip(digest)
             .is_some_and(|(ours, theirs)| ours != theirs)
     };
+    let mut behind = ManifestDrift {
+        settings: changed_settings(ours, &theirs),
+        ..ManifestDrift::default()
+    };
+    behind.removed = loaded
+        .keys()
+        .filter(|name| component(&theirs, name).is_none())
+        .cloned()
+        .collect();
+    for name in theirs.components().map(|files| files.name.to_owned()) {
+        if component(ours, &name).is_none() {
+            behind.added.push(name);
+        } else if !loaded.contains_key(&name) {
+            // It was unloaded by a command. A later load uses the section as it is written then.
+        } else if differ(ours, &theirs, &name) || is_older(&name) {
+            behind.changed.push(name);
+        }
+    }
+    Ok(behind)
+}
+
+/// The keys for all agents in which two manifests differ.
+pub(super) fn changed_settings(ours: &Manifest, theirs: &Manifest) -> Vec<&'static str> {
     let is_edited = |path: &Path| {
         ours.stored_file(path)
             .is_some_and(|stored| theirs.read_file(path).is_ok_and(|text| text != stored))
@@ -134,6 +157,7 @@ fn compare(
         ("retry_for", ours.retry_for != theirs.retry_for),
         ("keep_alive", ours.keep_alive != theirs.keep_alive),
         ("budget", ours.budget != theirs.budget),
+        ("restrict", ours.restrict != theirs.restrict),
         ("flow", ours.flow != theirs.flow),
         ("model", ours.model != theirs.model),
         ("mcp", ours.mcp != theirs.mcp),
@@ -154,26 +178,8 @@ fn compare(
         ("unstreamed", ours.unstreamed != theirs.unstreamed),
         ("expose", ours.expose != theirs.expose),
     ];
-    let settings = settings.into_iter().filter(|(_, is_changed)| *is_changed);
-    let mut behind = ManifestDrift {
-        settings: settings.map(|(name, _)| name).collect(),
-        ..ManifestDrift::default()
-    };
-    behind.removed = loaded
-        .keys()
-        .filter(|name| component(&theirs, name).is_none())
-        .cloned()
-        .collect();
-    for name in theirs.components().map(|files| files.name.to_owned()) {
-        if component(ours, &name).is_none() {
-            behind.added.push(name);
-        } else if !loaded.contains_key(&name) {
-            // It was unloaded by a command. A later load uses the section as it is written then.
-        } else if differ(ours, &theirs, &name) || is_older(&name) {
-            behind.changed.push(name);
-        }
-    }
-    Ok(behind)
+    let changed = settings.into_iter().filter(|(_, is_changed)| *is_changed);
+    changed.map(|(name, _)| name).collect()
 }
 
 fn component(manifest: &Manifest, name: &str) -> Option<PathBuf> {

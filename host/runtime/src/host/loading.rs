@@ -4,6 +4,7 @@
 //! Running attempts end with the components they started with. A rejected change changes nothing.
 
 use super::deploying::{DeploymentPlan, LoadedComponents};
+use super::drift::changed_settings;
 use super::folder_grants;
 use super::prepared::{ComponentSource, Role};
 use super::registry::Registry;
@@ -40,6 +41,8 @@ pub struct ApplyOutcome {
     pub removed: Vec<String>,
     /// Agents and capabilities that wait for an interface.
     pub waiting: Vec<String>,
+    /// The keys for all agents that have changed, such as `schedule`.
+    pub settings: Vec<String>,
 }
 
 impl Host {
@@ -175,7 +178,11 @@ impl Host {
         let components = self.components(&manifest, wanted).await?;
         let mut registry = self.registry.lock().await;
         let plan = self.plan(&registry, Arc::new(manifest), components).await?;
-        let applied = plan.applied();
+        let settings = changed_settings(self.manifest().undivided(), plan.manifest.undivided());
+        let applied = ApplyOutcome {
+            settings: settings.into_iter().map(str::to_owned).collect(),
+            ..plan.applied()
+        };
         self.commit_unversioned(&mut registry, plan).await?;
         registry.loaded_from_other_file.clear();
         Ok(applied)

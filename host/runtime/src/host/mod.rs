@@ -51,7 +51,7 @@ pub use error::HostError;
 pub use folder_grants::ProtectedFolders;
 pub use loading::{ApplyOutcome, LoadOutcome};
 pub use manes_api::CapabilityView;
-pub use older_hosts::OtherHosts;
+pub use older_hosts::{OtherHosts, Release};
 pub use prepared::{NamedComponents, PreparedManifest, Role};
 pub use run::{Host, Submission, SubmissionReceipt};
 pub(crate) use submissions::event_key;

@@ -1,21 +1,31 @@
-//! Holds back what a host of version 0.4.0 would misread, as long as one could take over.
+//! Holds back what a host of an earlier version would misread, as long as one could take over.
 //!
 //! Such a host leaves out an agent whose rules it cannot decode, stops at an unknown key, and forgets the turns after a removed one.
 
 use super::{Host, HostError};
 use crate::manifest::Manifest;
 use manes_policy::grants::{CapabilityGrant, Grants};
+use serde_json::json;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
 
+/// A version of Manes whose hosts lack something that later ones use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Release {
+    /// Version 0.4.0.
+    V0_4,
+    /// Version 0.5.0.
+    V0_5,
+}
+
 /// The other hosts of a shared ledger.
 pub trait OtherHosts: Send + Sync + Debug {
-    /// The name of a running host of an earlier version. The call blocks for a moment.
+    /// The name of a running host of this release or an earlier one. The call blocks for a moment.
     ///
     /// # Errors
     /// The hosts cannot be asked.
-    fn older(&self) -> Result<Option<String>, String>;
+    fn older(&self, release: Release) -> Result<Option<String>, String>;
 }
 
 impl Host {
@@ -24,11 +34,11 @@ impl Host {
         self.others.get_or_init(|| others);
     }
 
-    pub(super) async fn older_host(&self) -> Result<Option<String>, HostError> {
+    pub(super) async fn older_host(&self, release: Release) -> Result<Option<String>, HostError> {
         let Some(others) = self.others.get().cloned() else {
             return Ok(None);
         };
-        let found = tokio::task::spawn_blocking(move || others.older()).await;
+        let found = tokio::task::spawn_blocking(move || others.older(release)).await;
         found
             .map_err(|_| HostError::Stopped)?
             .map_err(HostError::Unavailable)
@@ -36,19 +46,68 @@ impl Host {
 
     /// Refuses a manifest that adds what a running host could not continue. Others need not wait for the hosts' answers.
     pub(super) async fn check_older_hosts(&self, manifest: &Manifest) -> Result<(), HostError> {
-        if self.others.get().is_some()
-            && let Some(feature) =
-                (&new_features(manifest) - &new_features(&self.manifest())).pop_first()
-            && let Some(host) = self.older_host().await?
-        {
-            return Err(HostError::Native(format!(
-                "the host on {host} runs an earlier version of Manes, and could not take over a project with {feature}; upgrade or stop it first"
-            )));
+        if self.others.get().is_none() {
+            return Ok(());
+        }
+        let active = self.manifest();
+        let added = [
+            (
+                Release::V0_4,
+                &new_features(manifest) - &new_features(&active),
+            ),
+            (
+                Release::V0_5,
+                &newest_features(manifest) - &newest_features(&active),
+            ),
+        ];
+        for (release, features) in added {
+            if let Some(feature) = features.first()
+                && let Some(host) = self.older_host(release).await?
+            {
+                return Err(HostError::Native(format!(
+                    "the host on {host} runs an earlier version of Manes, and could not take over a project with {feature}; upgrade or stop it first"
+                )));
+            }
         }
         Ok(())
     }
 }
 
+/// What version 0.5.0 cannot read.
+fn newest_features(manifest: &Manifest) -> BTreeSet<&'static str> {
+    let steps = || {
+        manifest
+            .workflow
+            .values()
+            .flat_map(|section| &section.steps)
+    };
+    let names = manifest.agent.keys().chain(manifest.capability.keys());
+    let grants = Vec::from_iter(names.filter_map(|name| manifest.grants(name)));
+    let mut budgets = grants.iter().flat_map(|grants| grants.budgets.all());
+    let has_like = |json: serde_json::Value| json.to_string().contains(" like ");
+    let features = [
+        (
+            "`restrict` for all agents or for a flow",
+            !manifest.restrict.is_empty()
+                || manifest.flow.values().any(|flow| !flow.restrict.is_empty()),
+        ),
+        (
+            "a budget over an argument",
+            budgets.any(|budget| budget.argument().is_some()),
+        ),
+        (
+            "`like`",
+            has_like(json!(grants))
+                || steps().any(|step| has_like(json!([step.condition, step.until]))),
+        ),
+        ("`undo_with`", steps().any(|step| step.undo_with.is_some())),
+        ("`partial`", steps().any(|step| step.partial)),
+    ];
+    let used = features.into_iter().filter(|(_, is_used)| *is_used);
+    used.map(|(name, _)| name).collect()
+}
+
+/// What version 0.4.0 cannot read.
 fn new_features(manifest: &Manifest) -> BTreeSet<&'static str> {
     let (models, servers) = (|| manifest.model.values(), || manifest.mcp.values());
     let agents = || manifest.agent.values();

@@ -7,12 +7,32 @@ use crate::did_you_mean::suggest;
 use crate::manifest::RuleProblem;
 use manes_engine::providers::introspection::{self, Introspection};
 use manes_policy::budget::Budget;
-use manes_policy::grants::{Functions, Grants};
+use manes_policy::grants::{Catalog, Functions, Grants};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+impl DeploymentPlan {
+    /// Fills the catalog with all that is known without asking a component.
+    pub(super) fn list_known(&mut self) {
+        for native in &self.native {
+            catalog::add_interfaces(&mut self.catalog, native.interfaces());
+            let tools = native.tools();
+            self.catalog
+                .extend((!tools.is_empty()).then(|| (native.name().to_owned(), tools)));
+        }
+        for component in self.components.capabilities.values() {
+            catalog::add_interfaces(&mut self.catalog, &component.exports);
+        }
+    }
+}
+
 impl Host {
+    /// The tools and functions of the active manifest.
+    pub async fn catalog(&self) -> Catalog {
+        self.registry.lock().await.catalog.clone()
+    }
+
     /// The rules of the active manifest that cannot do what they say.
     #[must_use]
     pub fn rule_problems(&self) -> Vec<String> {
@@ -28,22 +48,10 @@ impl Host {
         }
     }
 
-    /// Finds the rules that cannot do what they say. A stored version was checked when it was deployed, and has to start anyway.
-    pub(super) async fn review_rules(&self, plan: &mut DeploymentPlan) -> Result<(), HostError> {
-        // The servers of a test are stubs.
-        if self.script.is_some() {
-            return Ok(());
-        }
+    /// Adds the tools of those components to the catalog whose rules need their schemas.
+    pub(super) async fn list_component_tools(&self, plan: &mut DeploymentPlan) {
         let manifest = plan.manifest.clone();
-        for native in &plan.native {
-            catalog::add_interfaces(&mut plan.catalog, native.interfaces());
-            let tools = native.tools();
-            plan.catalog
-                .extend((!tools.is_empty()).then(|| (native.name().to_owned(), tools)));
-        }
-
         for (name, component) in plan.components.capabilities.clone() {
-            catalog::add_interfaces(&mut plan.catalog, &component.exports);
             let tools = match manifest
                 .capability
                 .get(&name)
@@ -60,11 +68,21 @@ impl Host {
             };
             match tools.filter(|tools| !tools.is_empty()) {
                 Some(tools) => drop(plan.catalog.insert(name, tools)),
+                None if self.script.is_some() => {}
                 None => {
                     tracing::warn!(target: "manes::manifest", "{name} lists no tools before an agent runs, so the names in its rules are not checked")
                 }
             }
         }
+    }
+
+    /// Finds the rules that cannot do what they say. A stored version was checked when it was deployed, and has to start anyway.
+    pub(super) fn review_rules(&self, plan: &mut DeploymentPlan) -> Result<(), HostError> {
+        // The servers of a test are stubs.
+        if self.script.is_some() {
+            return Ok(());
+        }
+        let manifest = &plan.manifest;
         plan.problems = manifest.rule_problems(&plan.catalog);
         match manifest.stored {
             Some(_) => Ok(()),

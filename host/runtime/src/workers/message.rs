@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Changes with the messages, and with anything in a deployment that an older worker would not enforce.
-pub(super) const PROTOCOL: u32 = 6;
+pub(super) const PROTOCOL: u32 = 7;
 
 /// One attempt of an activation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -144,8 +144,8 @@ pub(super) enum Request {
     /// An attempt has one append at a time.
     Append(Vec<RecordMessage>),
     /// For the call with this number.
-    Reserve(u64, BudgetRequest),
-    CheckBudgets(BudgetChoice, CallCharge),
+    Reserve(u64, Box<BudgetRequest>),
+    CheckBudgets(BudgetChoice, Box<CallCharge>),
     Place(String),
     Cost(CallTarget),
     NewerGrants,

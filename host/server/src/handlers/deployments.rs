@@ -164,10 +164,12 @@ pub(crate) async fn apply(
         changed,
         removed,
         waiting,
+        settings,
     } = host.apply(manifest.clone()).await.map_err(with_line)?;
     Ok(Json(ApplyReply {
         changed,
         removed,
         waiting,
+        settings,
     }))
 }

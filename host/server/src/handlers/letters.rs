@@ -133,11 +133,12 @@ async fn check_change(
     activation: ActivationId,
     arguments: String,
 ) -> Result<(), RouteError> {
-    let manifest = state.host.manifest();
+    let (manifest, catalog) = (state.host.manifest(), state.host.catalog().await);
     let find = move |ledger: &_| {
         let attempt = query::gather_activation(ledger, activation)?.attempts.pop();
         Ok(attempt.and_then(|attempt| {
-            query::obstacle_to_change(&attempt, &manifest.grants(attempt.agent())?, &arguments)
+            let grants = manifest.with_declared(manifest.grants(attempt.agent())?, &catalog);
+            query::obstacle_to_change(&attempt, &grants, &arguments)
         }))
     };
     match state.ledger.run(find).await? {

@@ -119,6 +119,7 @@ pub(crate) async fn policy(
 ) -> Result<Json<PolicyReply>, RouteError> {
     let runtime = Handle::current();
     let records: Arc<dyn Ledger> = host.ledger().clone();
+    let catalog = host.catalog().await;
     let compare = move || -> Result<_, RouteError> {
         let manifest = Manifest::parse(&manifest, &host.manifest().folder)
             .map_err(|error| RouteError::new(ErrorCode::Refused, error))?;
@@ -126,7 +127,11 @@ pub(crate) async fn policy(
         let mut replayer = replayer(host.engine(), None)?;
         let replayed = grants::replay_flow(&mut replayer, &records, &record, || {});
         let replayed = runtime.block_on(replayed);
-        Ok(Json(grants::compare(replayed, &manifest, agent.as_deref())))
+        Ok(Json(grants::compare(
+            replayed,
+            (&manifest, &catalog),
+            agent.as_deref(),
+        )))
     };
     ledger.proofs.run(compare).await?
 }

@@ -5,8 +5,10 @@ use crate::wire::Done;
 use rustix::fs::{Mode, OFlags};
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
+/// Linux follows no more links in one path.
+const LINKS_MAX: u32 = 40;
 const FILE_MIB_MAX: u64 = 64;
 /// The most text that one read returns.
 const TEXT_BYTES_MAX: usize = 32 << 10;
@@ -16,6 +18,30 @@ pub(super) fn resolve(path: &str) -> PathBuf {
         Some(rest) => Path::new(manes_process::HOME).join(rest),
         None => Path::new(WORKSPACE).join(path),
     }
+}
+
+/// The file behind a path, if the path leads through a symbolic link. The file need not exist yet.
+pub(super) fn linked(path: &str) -> Option<String> {
+    fn follow(mut here: PathBuf, path: &Path, links: &mut u32) -> PathBuf {
+        for step in path.components() {
+            if step == Component::ParentDir {
+                here.pop();
+                continue;
+            }
+            let next = here.join(step);
+            here = match std::fs::read_link(&next) {
+                Ok(target) if *links < LINKS_MAX => {
+                    *links += 1;
+                    follow(here, &target, links)
+                }
+                _ => next,
+            };
+        }
+        here
+    }
+    let mut links = 0;
+    let file = follow(PathBuf::new(), &resolve(path), &mut links);
+    (links > 0).then(|| file.to_string_lossy().into_owned())
 }
 
 /// Lets a tool work on the file that a model has named.

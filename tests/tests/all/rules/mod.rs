@@ -1,6 +1,7 @@
 //! Goal: a rule does what it appears to say, or Manes reports it. Method: real processes call mocks, which count what arrives.
 
 mod capabilities;
+mod limits;
 mod requests;
 mod tools;
 

@@ -23,6 +23,7 @@ mod restore;
 mod results;
 pub(crate) mod server;
 mod settings;
+mod sums;
 mod versions;
 
 use crate::cli::cmd::{Cmd, until};

@@ -44,6 +44,10 @@ fn new_rules_wait_for_the_last_upgrade() {
                 "[role.r]\nprompt = 'Hi.'\nhistory_steps = true\n[model.default]\nuses = 'script:model.toml'",
                 "history_steps",
             ),
+            (
+                "http = ['POST example.com/ if url like https://example.com/*']",
+                "like",
+            ),
             ("capabilities = [\"my:shop/orders#buy\"]", "one function"),
             ("http = [\"POST example.com/ ask\"]", "approval"),
         ] {

@@ -10,6 +10,7 @@ mod history;
 mod limits;
 mod recovery;
 mod results;
+mod rules;
 mod work;
 
 use crate::cli::cmd::{Cmd, binary, until};

@@ -10,10 +10,14 @@ use manes_policy::grants::{CapabilityGrant, Decision, Evidence, Grants};
 use serde_json::Value as Json;
 
 /// Prints whether a call is allowed, and the rule that decides.
-pub(super) fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Result<CommandExit> {
+pub(super) async fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Result<CommandExit> {
     let manifest = context::manifest(global)?;
     let name = &args.name;
-    let grants = super::grants_of(&manifest, name)?;
+    let mut grants = super::grants_of(&manifest, name)?;
+    if grants.read_arguments() {
+        let catalog = crate::commands::tools::schemas(global, &manifest).await?;
+        grants = manifest.with_declared(grants, &catalog);
+    }
     let evidence = Evidence::new(args.event.as_deref().unwrap_or_default());
     let evidence = evidence
         .with_topic(args.topic.as_deref().unwrap_or_default())
@@ -103,7 +107,7 @@ fn function_of(grants: &Grants, called: &CapabilityGrant) -> anyhow::Result<Stri
         .capabilities
         .iter()
         .map(ToString::to_string)
-        .chain(grants.restrict.iter().map(ToString::to_string));
+        .chain(grants.restrictions().map(ToString::to_string));
     let names_function = |rule: String| {
         rule.split(' ')
             .next()

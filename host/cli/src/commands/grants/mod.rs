@@ -23,7 +23,7 @@ pub(crate) async fn grants(global: &Global, command: GrantsCommand) -> anyhow::R
     match command {
         GrantsCommand::Show(args) => show::show(global, &args).await,
         GrantsCommand::Suggest(args) => suggest(global, &args).await,
-        GrantsCommand::Explain(args) => explain::explain(global, &args),
+        GrantsCommand::Explain(args) => explain::explain(global, &args).await,
     }
 }
 
@@ -128,7 +128,8 @@ pub(crate) async fn policy(
     }
     let replayed = replay_flow(&reader, &record).await?;
     print_missing(&replayed);
-    let reply = grants::compare(replayed, &manifest, agent);
+    let catalog = super::tools::schemas(global, &manifest).await?;
+    let reply = grants::compare(replayed, (&manifest, &catalog), agent);
     for denied in &reply.denied {
         let name = &denied.agent;
         if !manifest.agent.contains_key(name) {

@@ -96,6 +96,7 @@ impl HeldAmounts {
         let needed = std::mem::take(&mut self.call.amounts);
         let rest = Amounts {
             calls: 0,
+            summed: 0,
             tokens: self.all.tokens.saturating_sub(needed.tokens),
             cost: self.all.cost.saturating_sub(needed.cost),
             ..self.all

@@ -2,7 +2,6 @@
 
 use super::{Check, Comparison, Condition, Conditions, Constant};
 use crate::grants::evidence::EvidenceSource;
-use crate::wildcard::matches_text;
 use serde_json::Value as Json;
 
 impl Conditions {
@@ -123,7 +122,9 @@ impl Conditions {
 
     /// A value that looks like the syntax of another language, such as `[a, b]` or `1,000`, but is taken literally.
     pub(in crate::grants) fn odd_value(&self) -> Option<&str> {
-        let is_odd = |Constant { text, is_quoted }: &&Constant| {
+        let is_odd = |Constant {
+                          text, is_quoted, ..
+                      }: &&Constant| {
             !is_quoted
                 && (text.contains(['[', ']', '(', ')', '{', '}', '|', '“', '”', '‘', '’'])
                     || text.starts_with(['!', '$', '€'])
@@ -137,6 +138,7 @@ impl Conditions {
             .find_map(|condition| match &condition.check {
                 Check::OneOf(all)
                     if let [one] = all.as_slice()
+                        && !one.is_narrow
                         && one.text.contains(',') =>
                 {
                     Some(one)
@@ -146,6 +148,15 @@ impl Conditions {
                 Check::From(_) => None,
             });
         odd.map(|constant| constant.text.as_str())
+    }
+
+    /// The patterns in which `*` stands for any text, each with the path of its argument.
+    pub(in crate::grants) fn wide_patterns(&self) -> impl Iterator<Item = (&[String], &str)> {
+        self.all.iter().flat_map(|condition| {
+            let all = condition.choices().into_iter().flatten();
+            all.filter(|one| !one.is_narrow && one.text.contains('*'))
+                .map(|one| (condition.path.as_slice(), one.text.as_str()))
+        })
     }
 
     /// The paths of the arguments with `?`, or of those without it.
@@ -239,7 +250,10 @@ impl Constant {
 
     fn includes(&self, other: &Self) -> bool {
         self == other
-            || (self.is_text() && other.is_text() && matches_text(&self.text, &other.text))
+            || (self.is_text()
+                && other.is_text()
+                && !(self.is_narrow && other.text.contains('*'))
+                && self.matches(&other.text))
     }
 
     fn differs_from(&self, other: &Self) -> bool {

@@ -95,12 +95,16 @@ impl Condition {
     fn may_hold(&self, value: &Json, user: Option<&str>) -> bool {
         match (self.choices(), &self.check) {
             (Some(all), _) => {
-                all.iter().any(|one| one.may_equal(value, user))
-                    || !all.iter().any(|one| one.has_type_of(value))
+                let may_equal = |one: &Constant| match self.form.spellings(one, value) {
+                    Some(all) if !one.is_user() => all.iter().any(|path| one.resembles(path)),
+                    _ => one.may_equal(value, user),
+                };
+                all.iter().any(may_equal) || !all.iter().any(|one| one.has_type_of(value))
             }
-            (None, Check::Compare(comparison, limit)) => {
-                !value.is_number() || limit.compares(*comparison, value)
-            }
+            (None, Check::Compare(comparison, limit)) => self
+                .form
+                .number(value)
+                .is_none_or(|number| limit.compares(*comparison, &number)),
             (None, _) => true,
         }
     }
@@ -127,16 +131,20 @@ impl Constant {
             .split(['/', '\\'])
             .any(|segment| matches!(segment, "." | ".."))
             || (self.text.starts_with('/') && (!text.starts_with('/') || text.contains("//")));
+        is_unclear_path || self.resembles(&text)
+    }
+
+    fn resembles(&self, text: &str) -> bool {
         let is_in_folder = self.text.ends_with('/') && format!("{text}/").starts_with(&self.text);
         let number = |text: &str| text.trim().parse::<f64>().ok();
-        let is_equal = match number(&self.text).zip(number(&text)) {
+        let is_equal = match number(&self.text).zip(number(text)) {
             Some((own, other)) => own == other,
             None => {
                 let plain = |text: &str| identity(text).replace([' ', '-'], "");
-                let mut parts = text.split([',', ';', '<', '>']).chain([&*text]);
+                let mut parts = text.split([',', ';', '<', '>']).chain([text]);
                 parts.any(|part| matches_text(&plain(&self.text), &plain(part)))
             }
         };
-        is_equal || is_in_folder || is_unclear_path
+        is_equal || is_in_folder
     }
 }

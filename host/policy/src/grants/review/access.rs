@@ -1,8 +1,9 @@
 //! Sums up all rules about one target. Grants, restrictions and the rules of flows become clauses, of which each only takes away.
 
 use super::Line;
-use super::names::{Catalog, lacks_argument, place};
+use super::names::{lacks_argument, place};
 use crate::grants::conditions::{Approval, Conditions};
+use crate::grants::outline::Catalog;
 use crate::grants::restriction::Demand;
 use crate::grants::set::{Grants, PEOPLE};
 use crate::grants::target::Target;
@@ -11,7 +12,7 @@ use serde::Serialize;
 use std::fmt;
 
 /// The beginning of the names of a program's own tools.
-const OWN: &str = "own/";
+pub(super) const OWN: &str = "own/";
 pub(super) const OUTSIDE: &str = "denied if it runs outside of the sandbox";
 
 /// The rules of one section of the manifest.
@@ -54,6 +55,7 @@ pub(super) enum Scope {
     Flows(Pattern),
     /// A wildcard that crosses the one of the target.
     Part(Target),
+    PartInFlows(Target, Pattern),
 }
 
 impl Clause {
@@ -114,18 +116,17 @@ impl Policy<'_> {
     }
 
     pub(super) fn targets(&self) -> Vec<Target> {
-        let granted: Vec<Target> = self
-            .grants
-            .lines()
-            .into_iter()
-            .map(|line| line.target)
-            .collect();
+        let granted = self.grants.targets();
         let mut named = granted.clone();
         for restriction in &self.grants.restrict {
             let parts = granted
                 .iter()
                 .filter_map(|target| restriction.target.part_of(target));
             named.extend(parts.chain(restriction.tool().map(|_| restriction.target.clone())));
+        }
+        for restriction in self.grants.flows.values().flat_map(|rules| &rules.restrict) {
+            let part = |target| restriction.target.part_of(target);
+            named.extend(granted.iter().filter_map(part));
         }
         let of_flows = self
             .grants
@@ -200,7 +201,12 @@ impl Policy<'_> {
             return Vec::new();
         }
         let mut clauses = of_grants(&self.grants.lines(), target);
-        for own in &self.grants.restrict {
+        let of_flows = self.grants.flows.iter().flat_map(|(topic, rules)| {
+            let lines = rules.restrict.iter();
+            lines.map(move |line| (line, Some(topic)))
+        });
+        let everywhere = self.grants.restrict.iter().map(|line| (line, None));
+        for (own, topic) in everywhere.chain(of_flows) {
             let scope = match own.target.part_of(target) {
                 Some(_)
                     if own
@@ -213,6 +219,11 @@ impl Policy<'_> {
                 Some(part) if part == *target => Scope::Everywhere,
                 Some(part) if !target.includes(&part) => Scope::Part(part),
                 _ => continue,
+            };
+            let scope = match (topic, scope) {
+                (None, scope) => scope,
+                (Some(topic), Scope::Part(part)) => Scope::PartInFlows(part, topic.clone()),
+                (Some(topic), _) => Scope::Flows(topic.clone()),
             };
             clauses.push(Clause {
                 demand: own.demand.clone(),
@@ -330,6 +341,9 @@ impl fmt::Display for Clause {
             Scope::Everywhere => Ok(()),
             Scope::Flows(topic) => write!(f, " in flows that begin with {topic}"),
             Scope::Part(part) => write!(f, " for {part}"),
+            Scope::PartInFlows(part, topic) => {
+                write!(f, " for {part} in flows that begin with {topic}")
+            }
         }
     }
 }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `void` | Does another line cancel this one? |
 //! | `names` | Do the tools and arguments in the rules exist? |
+//! | `wildcards` | Does a `*` allow more than it seems to? |
 //! | `access` | What runs freely, what asks whom, and what is denied? |
 //! | `widening` | What does a new version allow that the old one did not? |
 
@@ -11,18 +12,21 @@ mod access;
 mod names;
 mod void;
 mod widening;
+mod wildcards;
 
 pub use access::{Access, Policy};
-pub use names::{Catalog, Functions};
 
 use super::conditional::ConditionalGrant;
 use super::conditions::Conditions;
+use super::declared::Reader;
 use super::flow::FlowRules;
 use super::once::Once;
-use super::restriction::Restriction;
+use super::outline::Catalog;
+use super::restriction::{RESTRICT, Restriction};
 use super::rule::Rule;
 use super::set::Grants;
 use super::target::Target;
+use crate::budget::Budget;
 use std::fmt;
 
 /// A rule that cannot do what it says.
@@ -49,6 +53,8 @@ pub enum ProblemKind {
     Misleading,
     /// A restriction names something that does not exist, so the calls that it means are not restricted.
     Misspelt,
+    /// The rule may be meant as it is, so `strict_rules` accepts it.
+    Doubtful,
 }
 
 impl fmt::Display for Problem {
@@ -71,7 +77,77 @@ impl Grants {
             .filter(|void| problems.iter().all(|named| named.rule != void.rule))
             .collect();
         problems.extend(void);
+        problems.extend(wildcards::check(&lines, &self.restrict));
         problems
+    }
+
+    /// The problems of restrictions that apply to all of these agents.
+    pub fn shared_problems(
+        agents: impl Iterator<Item = Self>,
+        restrict: &[Restriction],
+        catalog: &Catalog,
+    ) -> Vec<Problem> {
+        if restrict.is_empty() {
+            return Vec::new();
+        }
+        let lines = Vec::from_iter(agents.flat_map(|agent| agent.lines()));
+        let mut problems = names::check(&lines, restrict, catalog);
+        let void = void::with_restrictions(&lines, restrict);
+        let is_new = |void: &Problem| problems.iter().all(|named| named.rule != void.rule);
+        let void = Vec::from_iter(void.into_iter().filter(is_new));
+        problems.extend(void);
+        problems.extend(wildcards::check(&[], restrict));
+        problems.retain(|problem| problem.key == RESTRICT);
+        problems
+    }
+
+    /// Whether the schema of a tool or a function can change a decision.
+    #[must_use]
+    pub fn read_arguments(&self) -> bool {
+        self.readers().iter().any(|reader| {
+            !reader.paths.is_empty()
+                && matches!(reader.target, Target::Tool(_) | Target::Function { .. })
+        })
+    }
+
+    /// What the grants name.
+    pub(super) fn targets(&self) -> Vec<Target> {
+        self.lines().into_iter().map(|line| line.target).collect()
+    }
+
+    /// The rules and budgets that read the arguments of a call, or show them to a person.
+    pub(super) fn readers(&self) -> Vec<Reader> {
+        let reader = |target, conditions: &Conditions, once: Option<&Once>, asks| Reader {
+            target,
+            paths: conditions
+                .paths()
+                .chain(once.into_iter().flat_map(Once::paths))
+                .map(|path| (path.to_vec(), conditions.limit(path)))
+                .collect(),
+            asks,
+        };
+        let of_flows = self.flows.values().flat_map(|rules| rules.grants().lines());
+        let grants = self.lines().into_iter().chain(of_flows).map(|line| {
+            let asks = line.asks();
+            reader(line.target, &line.conditions, line.once.as_ref(), asks)
+        });
+        let restrictions = self.restrictions().map(|line| {
+            let conditions = line
+                .conditions()
+                .fold(Conditions::default(), Conditions::and);
+            let asks = line.approval().is_some();
+            reader(line.target.clone(), &conditions, line.once(), asks)
+        });
+        let budgets = self.budgets.all().filter_map(|budget| {
+            Some(Reader {
+                target: Target::Tool(budget.target()?.to_owned()),
+                paths: vec![(summed_path(budget)?, true)],
+                asks: false,
+            })
+        });
+        let all = grants.chain(restrictions).chain(budgets);
+        all.filter(|reader| reader.asks || !reader.paths.is_empty())
+            .collect()
     }
 
     /// Whether a restriction covers a call that these grants name.
@@ -117,16 +193,54 @@ impl FlowRules {
     /// Like [`Grants::problems`].
     #[must_use]
     pub fn problems(&self, catalog: &Catalog) -> Vec<Problem> {
-        let mut problems = self.grants().problems(catalog);
-        // This section has no list of restrictions.
-        for problem in problems
-            .iter_mut()
-            .filter(|problem| problem.correction.contains("restrict = "))
-        {
-            problem.correction += " in the section of each agent, or narrow the grants here";
-        }
-        problems
+        self.grants().problems(catalog)
     }
+
+    /// The lines that allow nothing, because none of these agents is granted their calls.
+    pub fn ungranted(
+        &self,
+        agents: impl Iterator<Item = Grants>,
+        catalog: &Catalog,
+    ) -> Vec<Problem> {
+        let granted = Vec::from_iter(agents.flat_map(|agent| agent.targets()));
+        let is_idle = |line: &Line| {
+            // A wrong name at a known server is reported with its correction.
+            names::schemas(&line.target, catalog).is_ok()
+                && !line.text.starts_with(access::OWN)
+                && !granted.iter().any(|own| line.target.overlaps(own))
+        };
+        let problem = |line: Line| {
+            let fault = "allows nothing, because no agent is granted such a call".to_owned();
+            let correction = "check its spelling, or remove it".to_owned();
+            line.problem(ProblemKind::Doubtful, fault, correction)
+        };
+        let lines = self.grants().lines().into_iter();
+        lines.filter(is_idle).map(problem).collect()
+    }
+}
+
+fn summed_path(budget: &Budget) -> Option<Vec<String>> {
+    Some(budget.argument()?.split('.').map(str::to_owned).collect())
+}
+
+/// The problem of a budget over an argument that a tool of its target lacks. The budget refuses each call of that tool.
+#[must_use]
+pub fn sum_problem(budget: &Budget, catalog: &Catalog) -> Option<Problem> {
+    let (path, target) = (summed_path(budget)?, budget.target()?);
+    let limit = format!("{} > 0", budget.argument()?).parse().ok()?;
+    let schemas = names::schemas(&Target::Tool(target.to_owned()), catalog).ok()?;
+    let check = |schema| names::check_argument(schema, &path, &limit).err();
+    let slip = schemas.into_iter().find_map(check)?;
+    Some(Problem {
+        kind: ProblemKind::Misspelt,
+        key: "budget",
+        rule: budget.to_string(),
+        fault: match target.contains('*') {
+            true => format!("{} in one of its tools", slip.fault),
+            false => slip.fault,
+        },
+        correction: slip.correction,
+    })
 }
 
 /// A grant of any list.

@@ -5,12 +5,13 @@ use crate::did_you_mean::nearest;
 use crate::function::unversioned;
 use crate::grants::conditions::Conditions;
 use crate::grants::once::Once;
+use crate::grants::outline::{Catalog, field, fields, parts, takes_decimal_text};
 use crate::grants::restriction::{RESTRICT, Restriction};
 use crate::grants::target::Target;
 use crate::wildcard::matches_text;
 use serde_json::{Value as Json, json};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, LazyLock};
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 /// The most names that a correction lists.
 const LISTED_MAX: usize = 12;
@@ -22,15 +23,10 @@ static ENTRY: LazyLock<Json> = LazyLock::new(
     || json!({ "properties": { "access": { "enum": ["read", "write"] }, "segment": {}, "value": {} } }),
 );
 
-/// The JSON schemas of the arguments, by the name of the tool or function.
-pub type Functions = BTreeMap<String, Json>;
-/// What exists, by the name of a server or of an interface without its version. Nothing is known about a missing one.
-pub type Catalog = BTreeMap<String, Arc<Functions>>;
-
 /// A wrong name, with its correction.
-struct Slip {
-    fault: String,
-    correction: String,
+pub(super) struct Slip {
+    pub(super) fault: String,
+    pub(super) correction: String,
 }
 
 impl Slip {
@@ -96,13 +92,7 @@ fn bystander(
 ) -> Option<Slip> {
     let (server, _) = place(&restriction.target)?;
     catalog.get(server)?.keys().find_map(|name| {
-        let one = match restriction.target {
-            Target::Tool(_) => Target::Tool(format!("{server}/{name}")),
-            _ => Target::Function {
-                interface: server.to_owned(),
-                name: name.clone(),
-            },
-        };
+        let one = Target::in_catalog(server, name);
         let is_reached = restriction.target.restricts_all(&one)
             && lines.iter().any(|line| one.part_of(&line.target).is_some())
             && !all
@@ -182,7 +172,7 @@ pub(super) fn place(target: &Target) -> Option<(&str, &str)> {
 }
 
 /// The schemas of all that a target names. Empty if its server is not known.
-fn schemas<'a>(target: &Target, catalog: &'a Catalog) -> Result<Vec<&'a Json>, Slip> {
+pub(super) fn schemas<'a>(target: &Target, catalog: &'a Catalog) -> Result<Vec<&'a Json>, Slip> {
     let Some((server, name, known)) =
         place(target).and_then(|(server, name)| Some((server, name, catalog.get(server)?)))
     else {
@@ -203,7 +193,11 @@ fn schemas<'a>(target: &Target, catalog: &'a Catalog) -> Result<Vec<&'a Json>, S
     Ok(found)
 }
 
-fn check_argument(root: &Json, path: &[String], conditions: &Conditions) -> Result<(), Slip> {
+pub(super) fn check_argument(
+    root: &Json,
+    path: &[String],
+    conditions: &Conditions,
+) -> Result<(), Slip> {
     let name = path.join(".");
     let mut here = parts(root, [root]);
     for step in path {
@@ -234,13 +228,7 @@ fn check_argument(root: &Json, path: &[String], conditions: &Conditions) -> Resu
                 correction,
             });
         }
-        here = parts(
-            root,
-            fields
-                .into_iter()
-                .filter(|(field, _)| field == step)
-                .map(|(_, schema)| schema),
-        );
+        here = field(root, &here, step);
     }
     here.retain(|part| {
         part.get("enum")
@@ -269,7 +257,10 @@ fn check_argument(root: &Json, path: &[String], conditions: &Conditions) -> Resu
             });
         }
     }
-    if conditions.limit(path) && has_type(&["string"]) {
+    if conditions.limit(path)
+        && has_type(&["string"])
+        && !here.iter().copied().any(takes_decimal_text)
+    {
         return Err(Slip {
             fault: format!("compares {name} with a number, but it is a text"),
             correction: "list its values with `in`".to_owned(),
@@ -290,39 +281,6 @@ fn check_argument(root: &Json, path: &[String], conditions: &Conditions) -> Resu
         }),
         _ => Ok(()),
     }
-}
-
-/// Schemas with all that they include. As in conditions, a list stands for its items.
-fn parts<'a>(root: &'a Json, schemas: impl IntoIterator<Item = &'a Json>) -> Vec<&'a Json> {
-    let (mut found, mut open) = (Vec::<&Json>::new(), Vec::from_iter(schemas));
-    while let Some(part) = open.pop() {
-        if !found.iter().any(|known| std::ptr::eq(*known, part)) {
-            found.push(part);
-            open.extend(
-                part.get("$ref")
-                    .and_then(|to| root.pointer(to.as_str()?.strip_prefix('#')?)),
-            );
-            let inner = ["allOf", "anyOf", "oneOf", "then", "else", "items"]
-                .iter()
-                .filter_map(|keyword| part.get(keyword));
-            open.extend(inner.flat_map(|inner| {
-                inner
-                    .as_array()
-                    .map_or(std::slice::from_ref(inner), Vec::as_slice)
-            }));
-        }
-    }
-    found
-}
-
-fn fields<'a>(parts: &[&'a Json]) -> Vec<(&'a str, &'a Json)> {
-    let fields = parts
-        .iter()
-        .filter_map(|part| part.get("properties")?.as_object())
-        .flatten();
-    fields
-        .map(|(name, schema)| (name.as_str(), schema))
-        .collect()
 }
 
 fn choice(wrong: &str, known: BTreeSet<&str>) -> String {

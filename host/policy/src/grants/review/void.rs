@@ -1,5 +1,6 @@
 //! Finds rules that other rules cancel. Each finding is certain, but a rule that only several lines cancel together may be missed.
 
+use super::access::OWN;
 use super::{Line, Problem, ProblemKind};
 use crate::grants::conditions::Conditions;
 use crate::grants::restriction::{Demand, RESTRICT, Restriction};
@@ -238,8 +239,18 @@ fn idle(restriction: &Restriction, lines: &[Line], all: &[Restriction]) -> Optio
         .collect();
     let Some(first) = granted.first() else {
         // The name of a tool is checked against its server, but nothing else would reveal a slip in an address.
-        if restriction.is_total() && restriction.tool().is_some() {
-            return None;
+        if let Some(tool) = restriction.tool().filter(|_| restriction.is_total()) {
+            // A program's own tools need no grant.
+            if tool.starts_with(OWN) {
+                return None;
+            }
+            return problem(
+                ProblemKind::Doubtful,
+                "covers no call that `tools` grants here".to_owned(),
+                "keep it as a precaution, move it to the top of the manifest to cover the calls of other agents, \
+                 or name a typed function as INTERFACE#FUNCTION"
+                    .to_owned(),
+            );
         }
         let key = target.key();
         let correction = match restriction.is_total() {

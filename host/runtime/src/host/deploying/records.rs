@@ -311,6 +311,7 @@ impl DeploymentPlan {
             removed,
             changed: kept,
             waiting: self.dependencies.waits.keys().cloned().collect(),
+            settings: Vec::new(),
         }
     }
 }

@@ -228,14 +228,12 @@ impl Counterpart {
         let (subject, sessions) = (self.subject.clone(), self.route.sessions.clone());
         match request {
             Request::Append(records) => return self.append(number, records).await,
-            Request::Reserve(
-                call,
-                BudgetRequest {
+            Request::Reserve(call, request) => {
+                let BudgetRequest {
                     mut needed,
                     most,
                     reserves_time,
-                },
-            ) => {
+                } = *request;
                 // The periods of budgets follow one clock.
                 needed.charge.time_ns = sessions.context.system.clock.now_ns();
                 self.reply_later(number, async move {

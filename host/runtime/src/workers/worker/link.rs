@@ -342,7 +342,10 @@ impl Leader for AttemptLink {
         request: BudgetRequest,
     ) -> BoxFuture<'_, Result<Reservation, String>> {
         Box::pin(async move {
-            match self.request(Request::Reserve(call, request)).await {
+            match self
+                .request(Request::Reserve(call, Box::new(request)))
+                .await
+            {
                 (Reply::Held(Hold::Budget { grant, .. }), lease) => {
                     Ok(Reservation::granted(*grant, lease))
                 }
@@ -353,7 +356,11 @@ impl Leader for AttemptLink {
 
     fn check(&self, budgets: BudgetChoice, call: CallCharge) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
-            match self.request(Request::CheckBudgets(budgets, call)).await.0 {
+            match self
+                .request(Request::CheckBudgets(budgets, Box::new(call)))
+                .await
+                .0
+            {
                 Reply::Done => Ok(()),
                 other => Err(other.refusal()),
             }
