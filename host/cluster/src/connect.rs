@@ -70,7 +70,8 @@ pub enum ConnectError {
     NoJetStream,
     #[error(
         "the NATS server cannot open the stream {stream}: {reason}. If the server is starting, repeat the \
-         command; `manes up --wait` waits for it. Otherwise check that most servers of its cluster run"
+         command; `manes up --wait` waits for it. Otherwise check that most servers of its cluster run, and \
+         that NATS_JS_DOMAIN, if it is set, names their domain"
     )]
     Unready { stream: String, reason: String },
     #[error(

@@ -22,8 +22,9 @@ pub enum ClusterError {
     /// The copy and the log have different blocks at the same place.
     #[error(
         "the copy in {} does not belong to the ledger on the server: their blocks differ from record \
-         {record} on. If the server has the right ledger, move the folder away, and the host fetches \
-         a new copy. See \"Missing records\" in docs/reference/cluster.md",
+         {record} on. Unless the server has a new ledger under the old name, that is a fork, and this copy has records that no \
+         other may have: follow \"If a fork is reported\" in docs/reference/cluster.md. Otherwise move the folder away, and the \
+         host fetches a new copy",
         folder.display()
     )]
     OtherHistory {

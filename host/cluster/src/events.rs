@@ -20,7 +20,7 @@ use async_nats::HeaderMap;
 use async_nats::jetstream::consumer::{
     AckPolicy, Consumer, FromConsumer as _, pull::Config as PullConfig,
 };
-use async_nats::jetstream::stream::{Config, DiscardPolicy, RetentionPolicy, Stream};
+use async_nats::jetstream::stream::{Config, DiscardPolicy, Info, RetentionPolicy, Stream};
 use async_nats::jetstream::{AckKind, Message};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -29,6 +29,8 @@ use std::time::Duration;
 
 /// Time after which the server delivers a message again that no host has confirmed.
 const CONFIRM_MAX: Duration = Duration::from_secs(10);
+/// Time in which a server removes a confirmed message from its queue.
+const REMOVAL_MAX: Duration = Duration::from_secs(3);
 /// Name of the consumer of the incoming messages.
 const CONSUMER: &str = "leader";
 const MISSED: &str = "a message was lost on its way, or went to another host";
@@ -229,6 +231,36 @@ impl NatsServer {
         let info = stream.cached_info();
         let danger = settings::leak(&info.config)
             .or_else(|| settings::shortage(&info.config, info.state.bytes));
+        let danger = match danger {
+            None => damaged_message(&stream).await?,
+            danger => danger,
+        };
         Ok((info.state.messages, danger))
     }
+}
+
+/// Says so if the server has passed over a waiting message, as it does with one that it cannot read from its disk.
+async fn damaged_message(stream: &Stream) -> Result<Option<String>, ServerError> {
+    let Info { config, state, .. } = stream.cached_info();
+    let first = state.first_sequence;
+    if state.messages == 0 || config.retention != RetentionPolicy::WorkQueue {
+        return Ok(None);
+    }
+    let consumer = stream.consumer_info(CONSUMER).await;
+    if !consumer.is_ok_and(|consumer| consumer.ack_floor.stream_sequence >= first) {
+        return Ok(None);
+    }
+    for pause in [Duration::ZERO, REMOVAL_MAX] {
+        tokio::time::sleep(pause).await;
+        let now = stream.get_info().await.map_err(failed)?.state;
+        if now.messages == 0 || now.first_sequence != first {
+            return Ok(None);
+        }
+    }
+    Ok(Some(format!(
+        "the NATS server cannot deliver message {first} of the stream {}, so it has not become an event. Let its sender repeat it, \
+         and remove it with `nats stream purge {0} --seq {}`",
+        config.name,
+        first + 1
+    )))
 }

@@ -208,7 +208,7 @@ struct Exhibit {
 pub(crate) struct Evidence {
     /// For each key, its fork or else its latest block. A revocation takes away only what that key has claimed.
     exhibits: Vec<Exhibit>,
-    /// A block of an unknown key follows a message that the server has lost, which may have enrolled that key.
+    /// The server has lost a message that was its last one, or that may have enrolled the unknown key of a later block.
     unsigned: Option<Loss>,
 }
 

@@ -166,7 +166,7 @@ impl Follower {
                     }
                 }
                 if self.is_found {
-                    return Ok(());
+                    return self.doubt_end();
                 }
             }
             self.show();

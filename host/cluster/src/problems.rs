@@ -12,7 +12,7 @@ pub enum Problem {
     Server,
     /// The leader cannot write.
     Stuck,
-    /// A stream is nearly full, or deletes messages that nobody has read.
+    /// A stream is nearly full, or loses messages that nobody has read.
     Space,
     Incoming,
     Outgoing,

@@ -58,12 +58,17 @@ pub(crate) async fn of_log(
         .saturating_mul(2);
     if log > each || all > free {
         return Err(format!(
-            "its streams need {all} bytes, {log} of them for the log, but the account has only {} left{}. Raise its limits, or set NATS_MAX_BYTES",
+            "its streams need {all} bytes, {log} of them for the log, but the account has only {} left{}. Raise its limits{}",
             free.min(all),
             if log > each {
                 format!(", and allows {each} for a stream")
             } else {
                 String::new()
+            },
+            if log > LOG_BYTES_MIN {
+                ", or lower NATS_MAX_BYTES"
+            } else {
+                ""
             }
         ));
     }

@@ -216,6 +216,10 @@ impl HostClient {
         loop {
             match Box::pin(Self::find(global)).await? {
                 Some((client, _)) => return Ok(client),
+                // Such a standby never takes over.
+                None if has_standby && let Some(loss) = shared::place(global)?.loss()? => {
+                    return Err(loss.into());
+                }
                 None if has_standby && Instant::now() < end => {
                     tokio::time::sleep(leader::TAKEOVER_INTERVAL).await;
                 }

@@ -91,6 +91,31 @@ impl Follower {
         self.search_replicas(sequence)
     }
 
+    /// True if the server counts a last message that it cannot read. It then names no last message at all.
+    pub(super) fn has_unreadable_end(&self) -> Result<bool, ServerError> {
+        Ok(self.server.last()?.is_none()
+            && self.server.next(0)?.is_some()
+            // The log may have begun between the two questions.
+            && self.server.last()?.is_none())
+    }
+
+    /// Notes a gap if such a message follows the last block of the copy, and no other replica has it. No stranger can cause that.
+    pub(super) fn doubt_end(&mut self) -> Result<(), ClusterError> {
+        if !self.has_unreadable_end()? {
+            return Ok(());
+        }
+        while self.search_replicas(u64::MAX)? {
+            while self.follow()? {}
+        }
+        let own = self.server.next(self.end_sequence.saturating_sub(1))?;
+        if own.is_some_and(|own| own.sequence == self.end_sequence) && self.has_unreadable_end()? {
+            let record = self.copy.records();
+            let records = record + 1;
+            self.evidence.suspect(Some(Loss::Gap { record, records }));
+        }
+        self.keep_evidence()
+    }
+
     /// True if a replica may have lost a message between the copy's last block and this sequence number. No stranger can cause that.
     fn has_hole(&mut self, before: u64) -> Result<bool, ServerError> {
         for sequence in self.unbroken.max(self.end_sequence) + 1..before {

@@ -100,6 +100,9 @@ impl Follower {
     /// The replica that takes appends may have lost last messages that this host has read from another one.
     pub(super) fn supply_appending_replica(&mut self) -> Result<(), ClusterError> {
         let last = self.server.last()?.map_or(0, |last| last.sequence);
+        if last == 0 && self.loss().is_some() {
+            return Ok(());
+        }
         self.last = self.last.min(last);
         if last < self.end_sequence {
             self.show();
@@ -125,7 +128,13 @@ impl Follower {
 
     /// Appends a message after the last one that was read. Returns false if the log changed in the meantime.
     pub(super) fn append(&mut self, message: &Bytes) -> Result<bool, ServerError> {
-        match self.server.append(message, self.last) {
+        let mut appended = self.server.append(message, self.last);
+        // The server then expects no earlier message, until one append has succeeded.
+        if appended.is_err() && self.has_unreadable_end()? && self.server.next(self.last)?.is_none()
+        {
+            appended = self.server.append(message, 0);
+        }
+        match appended {
             Ok(sequence) => {
                 (self.before, self.last, self.end_sequence) = (self.last, sequence, sequence);
             }

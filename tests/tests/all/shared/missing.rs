@@ -10,6 +10,11 @@ use std::fs;
 
 const MISSING: &str = "records are missing";
 
+fn canary(bytes: &[u8]) -> usize {
+    let place = bytes.windows(8).position(|text| text == b"canary42");
+    place.unwrap()
+}
+
 struct Machines {
     desks: [Desk; 2],
     ledger: String,
@@ -54,14 +59,17 @@ impl Machines {
     }
 
     fn flip_a_bit(&mut self) {
+        self.damage("MANES_orders", canary);
+    }
+
+    /// Flips a bit in the file of a stream, at the chosen place.
+    fn damage(&mut self, stream: &str, place: fn(&[u8]) -> usize) {
         self.server.stop();
-        let file = self
-            .server
-            .store()
-            .join("$G/streams/MANES_orders/msgs/1.blk");
+        let file = self.server.store();
+        let file = file.join(format!("$G/streams/{stream}/msgs/1.blk"));
         let mut bytes = fs::read(&file).unwrap();
-        let place = bytes.windows(8).position(|text| text == b"canary42");
-        bytes[place.unwrap()] ^= 1;
+        let place = place(&bytes);
+        bytes[place] ^= 1;
         fs::write(file, bytes).unwrap();
         self.server.restart();
     }
@@ -129,6 +137,54 @@ fn a_flipped_bit_keeps_a_standby_from_leading_until_another_copy_repairs_it() {
         let new = Desk::new(&manifest(""));
         manes(&new, &machines.ledger).arg("verify").ok();
     }
+}
+
+#[test]
+fn a_damaged_last_block_is_missed_until_its_writer_returns() {
+    for version in [NatsVersion::Current, NatsVersion::Oldest] {
+        let mut machines = Machines::new(version);
+        machines.damage("MANES_orders", |bytes| bytes.len() - 20);
+        machines.manes(1, "flows").refuses(5, &[MISSING]);
+        let standby = machines.manes(1, "up --json").start();
+        until("the problem of the standby", || {
+            let hosts = machines.manes(1, "hosts").json();
+            assert_ne!(hosts[0]["leads"], true);
+            (hosts[0]["problems"][0]["kind"] == "missing_records").then_some(())
+        });
+        machines.manes(1, "emit a.do []").refuses(5, &[MISSING]);
+        drop(standby);
+        let _leader = Up::ready(machines.manes(0, "up"));
+        machines.work(1, "later");
+        for machine in 0..2 {
+            assert_eq!(machines.flows(machine), 3);
+            machines.manes(machine, "verify").ok();
+        }
+    }
+}
+
+#[test]
+fn a_damaged_message_that_waits_is_reported() {
+    let mut machines = Machines::new(NatsVersion::Oldest);
+    let mut client = machines.server.client();
+    for text in ["before", "canary42", "after"] {
+        client.request("manes.orders.in.a.do", &json!([["emit", "a.out", text]]));
+    }
+    machines.damage("MANES_orders_in", canary);
+    let _leader = Up::ready(machines.manes(0, "up"));
+    let problem = || {
+        machines.manes(0, "hosts").json()[0]["problems"]
+            .get(0)
+            .cloned()
+    };
+    let said = until("the problem", problem).to_string();
+    assert!(said.contains("cannot deliver message 2"), "{said}");
+    assert_eq!(machines.flows(0), 4);
+    let purge = "$JS.API.STREAM.PURGE.MANES_orders_in";
+    machines
+        .server
+        .client()
+        .request(purge, &json!({ "seq": 3 }));
+    until("its end", || problem().is_none().then_some(()));
 }
 
 #[test]
