@@ -278,11 +278,13 @@ impl Manifest {
     pub fn adopt(&mut self, other: &Self, name: &str) {
         self.agent.remove(name);
         self.capability.remove(name);
-        self.agent.extend(
-            other
-                .agent_of(name)
-                .map(|section| (name.to_owned(), section)),
-        );
+        if let Some(mut section) = other.agent_of(name) {
+            // The agent keeps those restrictions for all agents that only the other manifest contains.
+            let mut lines = other.agent_grants(&section).restrict;
+            lines.retain(|line| section.restrict.contains(line) || !self.restrict.contains(line));
+            section.restrict = lines;
+            self.agent.insert(name.to_owned(), section);
+        }
         for topic in self
             .agent
             .get(name)

@@ -41,8 +41,6 @@ impl Manifest {
         let mut manifest = Self {
             agent: BTreeMap::new(),
             capability: BTreeMap::new(),
-            // The record of each agent contains those that applied to it.
-            restrict: Vec::new(),
             ..self.clone()
         };
         let mut newest_first: Vec<_> = deployed.values().collect();
@@ -74,6 +72,11 @@ impl Manifest {
                 manifest.retry_for = body.retry_for_s.map(Duration::from_secs);
                 manifest.budget.clone_from(&body.grants.budgets.shared);
                 manifest.people.extend(body.grants.people.clone());
+                // The record of each agent contains the restrictions for all agents that applied to it.
+                let grants = &body.grants;
+                manifest
+                    .restrict
+                    .retain(|line| !grants.reach(line) || grants.restrict.contains(line));
                 let section = agent(body, file);
                 // Versions up to 0.3 have renewed no limits, so this alone is no other section.
                 let own = self.agent_of(&name).map(|own| AgentSection {
@@ -83,6 +86,7 @@ impl Manifest {
                 let own = own.filter(|own| {
                     let same = AgentSection {
                         component: section.component.clone(),
+                        restrict: self.agent_grants(own).restrict,
                         ..own.clone().deployed()
                     };
                     same == section && is_file(&own.component, &component)

@@ -87,8 +87,15 @@ impl Manifest {
                 problem(
                     ProblemKind::Doubtful,
                     line,
-                    "counts no call that this section may make",
-                    "move it to the top of the manifest to count the calls of other agents",
+                    "counts no call that `tools` grants",
+                    match agent {
+                        "" => {
+                            "check its spelling; typed functions and requests count for no budget"
+                        }
+                        _ => {
+                            "move it to the top of the manifest to count the calls of other agents"
+                        }
+                    },
                 )
             })
         })
@@ -109,15 +116,13 @@ impl Manifest {
         }
     }
 
-    /// False if a budget in the section of an agent counts only what other agents use.
+    /// False if a budget names a tool that none of its agents is granted.
     fn may_spend(&self, agent: &str, budget: &Budget) -> bool {
+        let agents = self.agent.iter();
+        let agents = agents.filter(|(name, _)| agent.is_empty() || *name == agent);
+        let mut rules = agents.flat_map(|(_, section)| &section.tools);
         let tools = budget.target().filter(|target| target.contains('/'));
-        self.agent
-            .get(agent)
-            .zip(tools)
-            .is_none_or(|(section, tools)| {
-                section.tools.iter().any(|rule| overlap(rule.name(), tools))
-            })
+        tools.is_none_or(|tools| rules.any(|rule| overlap(rule.name(), tools)))
     }
 
     /// The lines beside rules and budgets that name something which is not there.

@@ -10,7 +10,7 @@ use crate::did_you_mean::suggest;
 use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
-use manes_policy::grants::{PEOPLE, Restriction};
+use manes_policy::grants::{PEOPLE, PublishGrant, Restriction, Rule};
 use manes_policy::topic::Topic;
 use manes_workflow::{Names, Recipient, Step, Target, Team, Workflow};
 use schemars::JsonSchema;
@@ -165,6 +165,19 @@ impl Manifest {
                     let reached = self.reached(topic);
                     team.asking
                         .extend(reached.values().any(asks).then(|| topic.to_owned()));
+                    let has_asking_rule = |name: &String| {
+                        let inner = self.workflow.get(name);
+                        inner.is_some_and(|inner| {
+                            let asks = |target| matches!(target, Target::Tool(tool) if self.has_asking_rule(inner, tool));
+                            inner.workflow().targets().any(asks)
+                        })
+                    };
+                    team.changing.extend(
+                        reached
+                            .keys()
+                            .any(has_asking_rule)
+                            .then(|| topic.to_owned()),
+                    );
                     team.undoing.extend(
                         reached
                             .values()
@@ -173,11 +186,7 @@ impl Manifest {
                     );
                 }
                 Target::Tool(tool) => {
-                    let may_ask = section
-                        .restrict
-                        .iter()
-                        .chain(self.shared_restrictions())
-                        .any(|line| line.asks_about(tool))
+                    let may_ask = self.has_asking_rule(section, tool)
                         || tool
                             .split_once('/')
                             .and_then(|(server, _)| self.mcp.get(server))
@@ -188,12 +197,56 @@ impl Manifest {
             }
         }
         let has_plan = workflow.steps.iter().any(|step| step.plan.is_some());
-        // An agent that subscribes to every topic would take the decisions away.
-        let [_, decision] = Team::question_topics(name);
-        let is_free = self.missing_topic(name, &decision).is_some();
-        team.asks_as = (asks(&workflow) && is_free && (has_plan || workflow.has_branches()))
-            .then(|| name.to_owned());
+        let has_branches = has_plan || workflow.has_branches();
+        team.asks_as =
+            (asks(&workflow) && has_branches && self.obstacle_to_tasks(name, section).is_none())
+                .then(|| name.to_owned());
         team
+    }
+
+    fn has_asking_rule(&self, section: &WorkflowSection, tool: &str) -> bool {
+        let mut lines = section.restrict.iter().chain(self.shared_restrictions());
+        let of_flows = self.flow.values();
+        let mut grants = of_flows.flat_map(|rules| rules.tools.iter().flatten());
+        lines.any(|line| line.asks_about(tool))
+            || grants.any(|rule| rule.needs_approval() && rule.matches(tool))
+    }
+
+    /// What would mean something else if the workflow asked its questions in tasks.
+    fn obstacle_to_tasks(&self, name: &str, section: &WorkflowSection) -> Option<&'static str> {
+        let topics = Team::question_topics(name).map(|topic| topic.parse::<Topic>().ok());
+        let [_, decision] = &topics;
+        let subscribed = self.agent.iter().filter(|(other, _)| *other != name);
+        let mut subscribed = subscribed.flat_map(|(_, agent)| &agent.subscribe);
+        let mut published = self
+            .flow
+            .values()
+            .filter_map(|rules| rules.publish.as_ref());
+        let mut lines = section.restrict.iter().chain(self.shared_restrictions());
+        let mut grants = self
+            .flow
+            .values()
+            .flat_map(|rules| rules.tools.iter().flatten());
+        let lacks_topics = |grants: &Vec<PublishGrant>| {
+            let is_granted = |topic| grants.iter().any(|grant| grant.matches(topic));
+            !topics.iter().flatten().all(is_granted)
+        };
+        if subscribed.any(|pattern| decision.iter().any(|topic| pattern.matches(topic))) {
+            Some("an agent subscribes to all topics")
+        } else if section
+            .budget
+            .iter()
+            .chain(&self.budget)
+            .any(Budget::counts_events)
+        {
+            Some("a budget counts events")
+        } else if published.any(lacks_topics) {
+            Some("a flow section limits `publish`")
+        } else if lines.any(|line| line.trusts_people()) || grants.any(Rule::trusts_people) {
+            Some("a rule takes values `from tools people/…`")
+        } else {
+            None
+        }
     }
 
     /// Checks that the agents to which a step gives shares or weights subscribe to its topics.

@@ -430,6 +430,12 @@ impl Budget {
             } == *other
     }
 
+    /// True for a budget of events.
+    #[must_use]
+    pub const fn counts_events(&self) -> bool {
+        matches!(self.unit, Unit::Events)
+    }
+
     /// True for money and tokens, which only calls of models use.
     #[must_use]
     pub const fn is_for_models(&self) -> bool {

@@ -66,14 +66,14 @@ pub(crate) fn matches_narrowly(pattern: &str, text: &str) -> bool {
         matches_text(pattern, text) && written.eq(text.chars().filter(is_other))
     };
     match (address(pattern), address(text)) {
-        (None, _) => covers_only(pattern, text, " -_./:=,+@"),
+        (None, None) => covers_only(pattern, text, " -_./:=,+@"),
         (Some([scheme, host, rest]), Some([own_scheme, own_host, own_rest])) => {
             covers_only(scheme, own_scheme, "")
                 && covers_only(host, own_host, "-_.")
                 && matches_text(rest, own_rest)
                 && !own_rest.contains(char::is_whitespace)
         }
-        (Some(_), None) => false,
+        _ => false,
     }
 }
 
@@ -105,6 +105,7 @@ mod tests {
                 "https://evil.org/?https://example.com/",
             ),
             ("http://localhost:*/*", "http://localhost:1@evil.org/"),
+            ("*.example.com/*", "https://evil.org/.example.com/x"),
             ("npm test*", "npm test && git push"),
             ("npm test*", "npm test\ngit push"),
             ("npm test*", "npm test $(git push)"),

@@ -5,7 +5,7 @@ pub mod helpers;
 pub mod paths;
 mod services;
 
-pub use services::Services;
+pub use services::{Services, described_tools};
 
 use anyhow::Context as _;
 use manes_engine::sandbox::engine::{Compiler, EngineError, WasmEngine};

@@ -2,10 +2,11 @@
 
 use manes_documents::DocumentsFactory;
 use manes_llm::{EmbedderFactory, ModelFactory};
-use manes_mcp::McpFactory;
-use manes_openapi::OpenApiFactory;
+use manes_mcp::{AcceptedTools, McpFactory};
+use manes_openapi::{OpenApiFactory, Operation, Spec};
+use manes_policy::grants::Catalog;
 use manes_runtime::host::PreparedManifest;
-use manes_runtime::manifest::NativeCapabilities;
+use manes_runtime::manifest::{Manifest, NativeCapabilities};
 use manes_skills::SkillsFactory;
 use manes_system::os;
 use std::path::Path;
@@ -63,4 +64,32 @@ impl Services {
     pub async fn close(&self) {
         self.mcp.close().await;
     }
+}
+
+/// The schemas of the tools that the files of a project describe. It starts no server, and leaves out a file that cannot be read.
+pub async fn described_tools(manifest: &Manifest) -> Catalog {
+    let mut catalog = Catalog::new();
+    let accepted = AcceptedTools::read(&manifest.folder).unwrap_or_default();
+    for (server, tools) in accepted.0 {
+        let schemas = tools
+            .into_iter()
+            .map(|(name, tool)| (name, tool.parameters));
+        catalog.insert(server, Arc::new(schemas.collect()));
+    }
+    let apis = manifest.openapi.iter();
+    for (server, section) in apis.filter(|(server, _)| manifest.names_tools_of(server)) {
+        if let Ok(spec) = Spec::read(manifest, server, section).await {
+            let operations = Operation::all(&spec, |_| true).into_iter();
+            let schemas = operations.filter_map(|(name, found)| Some((name, found.ok()?.schema)));
+            catalog.insert(server.clone(), Arc::new(schemas.collect()));
+        }
+    }
+    for server in manifest.documents.keys() {
+        let search = (
+            manes_documents::TOOL.to_owned(),
+            manes_documents::parameters(),
+        );
+        catalog.insert(server.clone(), Arc::new([search].into()));
+    }
+    catalog
 }

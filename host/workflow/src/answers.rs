@@ -3,8 +3,8 @@
 use crate::correction::{Approvals, Correction, Origin};
 use crate::performer::Performer;
 use crate::recipient::{Peer, Recipient, chosen, take_best};
-use crate::step::{EVENT, Names, Step, Workflow};
-use crate::take::{Outcome, at, with_numbers};
+use crate::step::{EVENT, Names, Step, Target, Workflow};
+use crate::take::{Outcome, at};
 use manes_policy::grants::PEOPLE;
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
@@ -13,6 +13,8 @@ use std::rc::Rc;
 /// One part of a step: a target with its input.
 pub(crate) struct Part {
     pub(crate) target: String,
+    /// The place of its input among those of the step.
+    pub(crate) item: usize,
     /// The agent that was chosen for it.
     pub(crate) to: Option<String>,
     pub(crate) input: Json,
@@ -23,7 +25,9 @@ pub(crate) struct Part {
     pub(crate) outcome: Outcome,
     /// True for people, and for a workflow that asks them.
     pub(crate) asks: bool,
-    /// How people have changed the input inside that workflow.
+    /// True for a workflow in which people can change the input.
+    pub(crate) may_change: bool,
+    /// How people have changed the input inside that workflow, or at the question of a rule.
     pub(crate) changes: Option<Json>,
     /// False if a fork has inherited it.
     pub(crate) is_own: bool,
@@ -37,6 +41,10 @@ pub(crate) struct Part {
 impl Part {
     pub(crate) fn is_question(&self) -> bool {
         self.target.starts_with(PEOPLE)
+    }
+
+    pub(crate) fn is_agent(&self) -> bool {
+        matches!(Target::of(&self.target), Target::Topic(_))
     }
 
     /// True if it has not begun.
@@ -166,15 +174,8 @@ impl Answers {
             return Ok(true);
         };
         let is_event = |path: &[String]| path.first().is_some_and(|name| name == EVENT);
-        let mut known = Json::Object(self.known.clone());
-        let holds = test.decide(&known, is_event).or_else(|_| {
-            known = self
-                .known
-                .iter()
-                .map(|(name, answer)| (name, with_numbers(answer)))
-                .collect();
-            test.decide(&known, is_event)
-        })?;
+        let (known, test) = (Json::Object(self.known.clone()), test.on_answers());
+        let holds = test.decide(&known, is_event)?;
         let asks = step
             .targets
             .iter()
@@ -207,7 +208,16 @@ impl Answers {
         paths: &Names,
         step: &Step,
         answer: Option<&Json>,
+        corrections: &[Correction],
     ) -> Result<Json, String> {
+        if !corrections.is_empty() {
+            let mut corrected = Self::new(self.workflow.clone(), Json::Null);
+            corrected.known.clone_from(&self.known);
+            for correction in corrections {
+                correction.apply(&mut corrected.known)?;
+            }
+            return corrected.select_after(paths, step, answer, &[]);
+        }
         Self::select(paths, |path| {
             match path.split_once('.').unwrap_or((path, "")) {
                 (name, rest) if name == step.name() => {
@@ -250,6 +260,7 @@ impl Answers {
             for (target, choice) in &mut choices {
                 let part = |to: Option<String>| Part {
                     target: target.clone(),
+                    item: index,
                     weight: step.weight(target, to.as_deref()),
                     to,
                     input: input.clone(),
@@ -257,6 +268,7 @@ impl Answers {
                     task: None,
                     outcome: Outcome::Open,
                     asks: self.workflow.team.asks(target),
+                    may_change: self.workflow.team.may_change(target),
                     changes: None,
                     is_own: true,
                     is_late: false,

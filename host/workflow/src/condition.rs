@@ -15,6 +15,16 @@ impl Test {
         self.0.needed_paths()
     }
 
+    /// The first names of all paths.
+    pub fn sources(&self) -> impl Iterator<Item = &str> {
+        self.0.argument_names()
+    }
+
+    /// The same condition on a map of answers, in which a whole text such as `7` also counts as that number or flag.
+    pub(crate) fn on_answers(&self) -> Self {
+        Self(self.0.clone().reading_whole_texts())
+    }
+
     /// Whether a step is done. A wrong value must not skip a step, such as an approval.
     pub(crate) fn decide(
         &self,

@@ -48,6 +48,11 @@ pub(crate) struct Correction {
 }
 
 impl Correction {
+    /// Writes the changed values into a copy of the input that people saw.
+    pub(crate) fn apply_to(&self, input: &mut Json) -> Result<(), String> {
+        merge(input, &self.shown, &self.changed, "the input")
+    }
+
     /// Writes the changed values to their origins. Fails if other people have changed one of them to something else.
     pub(crate) fn apply(&self, answers: &mut Map<String, Json>) -> Result<(), String> {
         for origin in &self.origins {

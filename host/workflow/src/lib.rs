@@ -43,6 +43,7 @@ mod undo;
 
 pub use condition::Test;
 pub use draw::{DrawnStep, arrange, draw};
+pub use manes_policy::grants::changed_arguments;
 pub use performer::{Performer, TaskEvent};
 pub use recipient::{Peer, Recipient};
 pub use run::run;

@@ -67,6 +67,9 @@ pub trait Performer {
     /// The changes that people have made to the input of an ended task, inside another workflow.
     fn changes(&mut self, task: &str) -> Option<Json>;
 
+    /// The input of the last call, if a person has changed it at the question of a rule.
+    fn changed_input(&mut self) -> Option<Json>;
+
     /// Tells the workflow that has started this one how people have changed the event.
     fn pass_on(&mut self, changes: Json);
 

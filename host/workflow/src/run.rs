@@ -11,6 +11,7 @@ use crate::stop::Stopping;
 use crate::take::Outcome;
 use crate::undo::UndoList;
 use serde_json::Value as Json;
+use std::mem::take;
 use std::rc::Rc;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -135,6 +136,10 @@ impl Run {
             let running = self.running.remove(failed);
             return self.end(running, performer).map(|()| true);
         }
+        let is_doomed = self.is_doomed();
+        if is_doomed {
+            self.cancel_others(performer);
+        }
         if self.advance_plans(may_ask, performer)? {
             return Ok(true);
         }
@@ -146,7 +151,7 @@ impl Run {
             running.proceed(&self.answers, self.has_limits, performer);
             return Ok(true);
         }
-        if let Some(place) = self.next_ready(may_ask) {
+        if let Some(place) = self.next_ready(may_ask).filter(|_| !is_doomed) {
             return self.consider(place, performer).map(|()| true);
         }
         let Some(over) = self
@@ -158,6 +163,30 @@ impl Run {
         };
         let running = self.running.remove(over);
         self.end(running, performer).map(|()| true)
+    }
+
+    fn dooms(&self, running: &Running) -> bool {
+        running.is_doomed() && self.workflow.alternative(running.by).is_none()
+    }
+
+    fn plan_dooms(&self, plan: &Plan) -> bool {
+        plan.run.is_doomed() && self.workflow.alternative(plan.planner.by).is_none()
+    }
+
+    /// True if a step will fail, and nothing replaces it.
+    fn is_doomed(&self) -> bool {
+        self.running.iter().any(|running| self.dooms(running))
+            || self.plans.iter().any(|plan| self.plan_dooms(plan))
+    }
+
+    /// Ends all other work. The agents of the failing step may finish, so that their `undo` can use their results.
+    fn cancel_others(&mut self, performer: &mut Stopping<impl Performer>) {
+        let (running, plans) = (take(&mut self.running), take(&mut self.plans));
+        let (doomed, doomed_plans);
+        (doomed, self.running) = running.into_iter().partition(|one| self.dooms(one));
+        (doomed_plans, self.plans) = plans.into_iter().partition(|one| self.plan_dooms(one));
+        self.cancel(performer);
+        (self.running, self.plans) = (doomed, doomed_plans);
     }
 
     fn advance_plans(
@@ -183,7 +212,7 @@ impl Run {
             event,
         } = self.plans.remove(index);
         run.cancel(performer);
-        self.undo.adopt(std::mem::take(&mut run.undo), planner.by);
+        self.undo.adopt(take(&mut run.undo), planner.by);
         let correction = Correction {
             shown: event,
             changed: run.answers.event().clone(),
@@ -432,7 +461,7 @@ impl Run {
         }
         for Plan {
             planner, mut run, ..
-        } in std::mem::take(&mut self.plans)
+        } in take(&mut self.plans)
         {
             run.cancel(performer);
             self.undo.adopt(run.undo, planner.by);

@@ -38,11 +38,20 @@ impl Running {
         self.parts.iter().map(Part::signed).collect()
     }
 
-    fn is_settled(&self) -> bool {
+    fn has_failed_part(&self) -> bool {
         let has_failed = |part: &Part| matches!(part.outcome, Outcome::Failed(_));
-        let has_failed = self.parts.iter().any(has_failed);
+        self.parts.iter().any(has_failed)
+    }
+
+    fn is_settled(&self) -> bool {
+        let (has_failed, tolerance) = (self.has_failed_part(), self.step.tolerance());
         self.take()
-            .is_settled(|| self.outcomes(), has_failed, self.step.tolerance())
+            .is_settled(|| self.outcomes(), has_failed, tolerance)
+    }
+
+    /// True if it will fail, whatever its open parts answer.
+    pub(crate) fn is_doomed(&self) -> bool {
+        self.take().needs_all(self.step.tolerance()) && self.has_failed_part()
     }
 
     pub(crate) fn open_tasks(&self) -> impl Iterator<Item = String> {
@@ -86,76 +95,119 @@ impl Running {
         self.missing() == 0 && !self.can_proceed() && self.answer().is_err()
     }
 
-    /// True if a part has not begun, and no open question is before it.
-    pub(crate) fn can_proceed(&self) -> bool {
-        let is_open_question = |part: &Part| part.is_question() && part.outcome == Outcome::Open;
-        let mut next = self
-            .parts
+    /// The places of the parts that have not begun, and need not wait for an earlier one.
+    fn ready(&self) -> impl Iterator<Item = usize> {
+        let take = self.take();
+        let needs_all = take.needs_all(self.step.tolerance());
+        let (is_vote, is_race) = (take.is_vote(), matches!(take, Take::First(_)));
+        // What is open before the current part: a question, a tool that has not begun, and parts of the same item.
+        let (mut is_asking, mut has_queue, mut open) = (false, false, Vec::<&Part>::new());
+        self.parts
             .iter()
-            .filter(|part| part.is_pending() || is_open_question(part));
-        next.next().is_some_and(Part::is_pending)
+            .enumerate()
+            .filter_map(move |(index, part)| {
+                if part.outcome != Outcome::Open {
+                    return None;
+                }
+                open.retain(|earlier| earlier.item == part.item);
+                let is_gated = |earlier: &&Part| earlier.asks && earlier.target != part.target;
+                let is_gated = open.iter().any(is_gated);
+                let waits = match part.is_agent() {
+                    true => !is_vote && (is_asking || (is_gated && !is_race)),
+                    false => is_asking || has_queue || is_gated || (needs_all && !open.is_empty()),
+                };
+                is_asking |= part.is_question();
+                has_queue |= part.is_pending() && !part.is_agent();
+                if open.last().is_none_or(|last| last.target != part.target) {
+                    open.push(part);
+                }
+                (part.is_pending() && !waits).then_some(index)
+            })
     }
 
-    /// Begins the parts in their order. Agents start at once, unless people have to agree first.
+    pub(crate) fn can_proceed(&self) -> bool {
+        self.parts.iter().any(Part::is_pending)
+            && (self.ready().next().is_some() || self.is_settled())
+    }
+
+    /// Begins all parts that need not wait. Agents start together, and tools and people follow one after the other.
     pub(crate) fn proceed(
         &mut self,
         answers: &Answers,
         has_limits: bool,
         performer: &mut Stopping<impl Performer>,
     ) {
-        if has_limits {
-            self.started_ms = performer.now_ms();
-        }
-        let mut is_refused = false;
-        for index in 0..self.parts.len() {
-            if self.parts.get(index).is_some_and(Part::is_pending) {
-                if self.is_settled() {
-                    let pending = self.parts.iter_mut().filter(|part| part.is_pending());
-                    return pending
-                        .for_each(|part| part.outcome = Outcome::Failed(LEFT_OUT.to_owned()));
-                }
-                if !is_refused {
-                    self.start_agents(index, performer);
-                }
+        while self.parts.iter().any(Part::is_pending) {
+            if self.is_settled() {
+                let pending = self.parts.iter_mut().filter(|part| part.is_pending());
+                return pending
+                    .for_each(|part| part.outcome = Outcome::Failed(LEFT_OUT.to_owned()));
             }
-            let Some(part) = self.parts.get_mut(index) else {
+            let is_agent = |index: &usize| self.parts.get(*index).is_some_and(Part::is_agent);
+            let mut next = Vec::from_iter(self.ready().filter(is_agent));
+            let are_agents = !next.is_empty();
+            next.extend(self.ready().next().filter(|_| !are_agents));
+            if next.is_empty() {
                 return;
-            };
-            if part.is_pending() && is_refused && !part.is_question() {
-                part.outcome = Outcome::Failed(LEFT_OUT.to_owned());
-            } else if part.is_pending() {
-                perform(part, answers, performer);
             }
-            match part.outcome {
-                Outcome::Open if part.is_question() => return,
-                Outcome::Failed(_) if part.is_question() => is_refused = true,
-                _ => {}
+            next.retain(|index| self.take_approvals(*index));
+            let may_start =
+                |index: &usize| are_agents || self.parts.get(*index).is_some_and(Part::is_question);
+            if has_limits && next.iter().any(may_start) {
+                self.started_ms = performer.now_ms();
+            }
+            match next.first().and_then(|index| self.parts.get_mut(*index)) {
+                Some(part) if !are_agents => perform(part, answers, performer),
+                Some(_) => self.start_agents(&next, performer),
+                None => {}
             }
         }
     }
 
-    /// Starts the agents from this part on, up to the next question. Voters do not wait for each other.
-    fn start_agents(&mut self, first: usize, performer: &mut Stopping<impl Performer>) {
-        let is_vote = self.take().is_vote();
-        let parts = self
-            .parts
-            .iter_mut()
-            .skip(first)
-            .take_while(|part| is_vote || !part.is_question());
-        let is_agent = |part: &Part| matches!(Target::of(&part.target), Target::Topic(_));
-        let parts = Vec::from_iter(parts.filter(|part| part.is_pending() && is_agent(part)));
-        let events = Vec::from_iter(parts.iter().map(|part| TaskEvent {
+    /// The parts before this one that have the same item.
+    pub(crate) fn before(&self, index: usize) -> &[Part] {
+        let item = self.parts.get(index).map(|part| part.item);
+        let earlier = self.parts.get(..index).unwrap_or_default();
+        let first = earlier.partition_point(|part| Some(part.item) < item);
+        earlier.get(first..).unwrap_or_default()
+    }
+
+    /// Gives a part the input that people have approved before it. Returns false if the part must not begin.
+    fn take_approvals(&mut self, index: usize) -> bool {
+        // Further people decide by themselves.
+        let Some(part) = self.parts.get(index).filter(|part| !part.is_question()) else {
+            return true;
+        };
+        let earlier = self.before(index);
+        let has_refused = |gate: &Part| gate.asks && matches!(gate.outcome, Outcome::Failed(_));
+        let mut input = part.input.clone();
+        let mut corrections = earlier.iter().filter_map(Part::correction);
+        let approved = match earlier.iter().any(has_refused) {
+            true => Err(LEFT_OUT.to_owned()),
+            false => corrections.try_for_each(|correction| correction.apply_to(&mut input)),
+        };
+        if let Some(part) = self.parts.get_mut(index) {
+            match &approved {
+                Ok(()) => part.input = input,
+                Err(why) => part.outcome = Outcome::Failed(why.clone()),
+            }
+        }
+        approved.is_ok()
+    }
+
+    fn start_agents(&mut self, places: &[usize], performer: &mut Stopping<impl Performer>) {
+        let parts = places.iter().filter_map(|index| self.parts.get(*index));
+        let events = Vec::from_iter(parts.map(|part| TaskEvent {
             topic: &part.target,
             to: part.to.as_deref(),
             data: part.input.clone(),
         }));
-        if events.is_empty() {
-            return;
-        }
         match performer.start(&events) {
             Ok(tasks) => {
-                for (part, task) in parts.into_iter().zip(tasks) {
-                    (part.task, part.is_own) = (Some(task), performer.made_last_call());
+                for (index, task) in places.iter().zip(tasks) {
+                    if let Some(part) = self.parts.get_mut(*index) {
+                        (part.task, part.is_own) = (Some(task), performer.made_last_call());
+                    }
                 }
             }
             Err(why) => {
@@ -212,7 +264,7 @@ impl Running {
                 part.changes = part
                     .task
                     .as_ref()
-                    .filter(|_| part.asks)
+                    .filter(|_| part.may_change)
                     .and_then(|task| performer.changes(task));
             }
         }
@@ -233,6 +285,7 @@ fn perform(part: &mut Part, answers: &Answers, performer: &mut Stopping<impl Per
             Target::Topic(_) => Err("its task has not started".to_owned()),
         };
         part.outcome = answer.map_or_else(Outcome::Failed, Outcome::Done);
+        part.changes = performer.changed_input();
     }
     part.is_own = performer.made_last_call();
 }

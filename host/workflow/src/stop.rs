@@ -88,6 +88,10 @@ impl<P: Performer> Performer for Stopping<'_, P> {
         self.performer.changes(task)
     }
 
+    fn changed_input(&mut self) -> Option<Json> {
+        self.performer.changed_input()
+    }
+
     fn pass_on(&mut self, changes: Json) {
         self.performer.pass_on(changes);
     }

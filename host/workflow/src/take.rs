@@ -101,8 +101,8 @@ pub(crate) fn at<'a>(value: &'a Json, path: &str) -> Option<&'a Json> {
     })
 }
 
-/// An answer in which a whole text such as `7` is a number. Only comparisons and sums read it in this way.
-pub(crate) fn with_numbers(answer: &Json) -> Json {
+/// An answer in which a whole text such as `7` is a number. Only bids and sums read it in this way.
+fn with_numbers(answer: &Json) -> Json {
     match answer {
         Json::String(text) => {
             serde_json::from_str(text).map_or_else(|_| answer.clone(), Json::Number)
@@ -169,7 +169,7 @@ impl Take {
     }
 
     /// True if one failed part fails the step. Bidders may drop out, but the items of a list may not.
-    const fn needs_all(&self, step: Tolerance) -> bool {
+    pub(crate) const fn needs_all(&self, step: Tolerance) -> bool {
         !step.partial
             && match self {
                 Self::All | Self::Sum(_) | Self::Merge => true,

@@ -10,6 +10,8 @@ use std::collections::BTreeSet;
 pub struct Team {
     /// The other workflows that ask people, and the tools that a rule can ask about.
     pub asking: BTreeSet<String>,
+    /// The other workflows in which a rule can ask about a tool.
+    pub changing: BTreeSet<String>,
     /// The other workflows that can have something to undo.
     pub undoing: BTreeSet<String>,
     /// The workflow's own name, if it gives each question to itself as a task, so that its other branches go on.
@@ -31,6 +33,10 @@ impl Team {
     #[must_use]
     pub fn asks(&self, target: &str) -> bool {
         target.starts_with(PEOPLE) || (!target.contains('/') && self.asking.contains(target))
+    }
+
+    pub(crate) fn may_change(&self, target: &str) -> bool {
+        self.asks(target) || self.changing.contains(target)
     }
 
     pub(crate) fn is_asking_tool(&self, target: &str) -> bool {

@@ -21,6 +21,8 @@ struct Table {
     now_ms: u64,
     peers: Vec<Peer>,
     flow_number: u64,
+    /// What a person makes of the input of `t/asked`.
+    changed: Option<Json>,
 }
 
 impl Table {
@@ -100,6 +102,11 @@ impl Performer for Table {
 
     fn changes(&mut self, _: &str) -> Option<Json> {
         None
+    }
+
+    fn changed_input(&mut self) -> Option<Json> {
+        let is_asked = self.done.last()?.starts_with("t/asked");
+        self.changed.clone().filter(|_| is_asked)
     }
 
     fn pass_on(&mut self, _: Json) {}

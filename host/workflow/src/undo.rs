@@ -22,32 +22,27 @@ pub(crate) struct UndoList(Vec<Option<(usize, Undo)>>);
 impl UndoList {
     /// Brings the entries of a running step up to date.
     pub(crate) fn note(&mut self, running: &mut Running, answers: &Answers) {
-        let Running {
-            step, by, parts, ..
-        } = running;
-        for part in parts {
+        for index in 0..running.parts.len() {
+            let Some(part) = running.parts.get(index) else {
+                return;
+            };
             // A tool that failed has changed nothing. An agent may have done a part of its work.
             let is_done = matches!(part.outcome, Outcome::Done(_));
             if part.is_noted || !(is_done || (part.task.is_some() && !part.is_question())) {
                 continue;
             }
-            part.is_noted = part.outcome != Outcome::Open;
-            let input = |part: &Part| match (&step.undo_with, &part.outcome) {
-                _ if !part.is_own => Err("its step began in the original flow".to_owned()),
-                (None, _) => Ok(part.input.clone()),
-                (Some(paths), Outcome::Done(answer)) => {
-                    answers.select_after(paths, step, Some(answer))
-                }
-                (Some(paths), _) => answers.select_after(paths, step, None),
+            let call = (running.step.undo.clone())
+                .map(|target| Undo::Call(target, input(running, index, part, answers)));
+            let by = running.by;
+            let Some(part) = running.parts.get_mut(index) else {
+                return;
             };
+            part.is_noted = part.outcome != Outcome::Open;
             // A workflow that fails has undone its own steps.
             let may_leave = answers.workflow.team.undoing.contains(&part.target)
                 && (part.is_late || !matches!(part.outcome, Outcome::Failed(_)));
-            let undo = match &step.undo {
-                Some(target) => Some(Undo::Call(target.clone(), input(part))),
-                None => may_leave.then(|| Undo::Left(part.target.clone())),
-            };
-            let entry = undo.map(|undo| (*by, undo));
+            let undo = call.or_else(|| may_leave.then(|| Undo::Left(part.target.clone())));
+            let entry = undo.map(|undo| (by, undo));
             match part.entry.and_then(|index| self.0.get_mut(index)) {
                 Some(known) => *known = entry,
                 None if entry.is_some() => {
@@ -77,16 +72,12 @@ impl UndoList {
         let (left, calls): (Vec<_>, _) = own
             .map(|(_, undo)| undo)
             .partition(|undo| matches!(undo, Undo::Left(_)));
-        let before = performer.undone.len();
-        perform(left, performer);
-        if let Some(report) = performer
-            .undone
-            .clone()
-            .get(before..)
-            .and_then(|new| new.strip_prefix("; "))
-        {
-            performer.warn(report);
+        for undo in &left {
+            if let Undo::Left(topic) = undo {
+                performer.warn(&not_undone(topic));
+            }
         }
+        perform(left, performer);
         perform(calls, performer)
     }
 
@@ -97,15 +88,38 @@ impl UndoList {
     }
 }
 
+/// The input of the `undo` for the part at `index`, with all that people have changed until that part was done.
+fn input(running: &Running, index: usize, part: &Part, answers: &Answers) -> Result<Json, String> {
+    if !part.is_own {
+        return Err("its step began in the original flow".to_owned());
+    }
+    let Some(paths) = &running.step.undo_with else {
+        let mut input = part.input.clone();
+        let changed = part.correction().map(|own| own.apply_to(&mut input));
+        return changed.transpose().map(|_| input);
+    };
+    let corrections = running.before(index).iter().chain([part]);
+    let corrections = Vec::from_iter(corrections.filter_map(Part::correction));
+    let answer = match &part.outcome {
+        Outcome::Done(answer) => Some(answer),
+        _ => None,
+    };
+    answers.select_after(paths, &running.step, answer, &corrections)
+}
+
+fn not_undone(topic: &str) -> String {
+    format!(
+        "the steps of the workflow {topic} were not undone, because the step that started it has no `undo`"
+    )
+}
+
 /// Adds what became of the entries to the performer's report. Returns true if all are undone.
 fn perform(entries: Vec<Undo>, performer: &mut Stopping<impl Performer>) -> bool {
     let (count, mut undone_by) = (entries.len(), Vec::new());
     performer.is_undoing = true;
     for entry in entries {
         let report = match entry {
-            Undo::Left(topic) => format!(
-                "; the steps of the workflow {topic} were not undone, because the step that started it has no `undo`"
-            ),
+            Undo::Left(topic) => format!("; {}", not_undone(&topic)),
             Undo::Call(target, Err(why)) => format!("; {target} was not called, because {why}"),
             Undo::Call(target, Ok(input)) => match call(&target, input, performer) {
                 Ok(()) => {

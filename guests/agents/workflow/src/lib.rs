@@ -4,7 +4,7 @@
 
 use manes_sdk::prelude::*;
 use manes_sdk::{Payload, peers, tasks, tools};
-use manes_workflow::{Outcome, Peer, Performer, TaskEvent, Team, Workflow, run};
+use manes_workflow::{Outcome, Peer, Performer, TaskEvent, Team, Workflow, changed_arguments, run};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -28,6 +28,7 @@ struct Host {
     /// The answers that are texts, but look like a number or a flag.
     numerals: BTreeSet<String>,
     changes: BTreeMap<String, Value>,
+    changed_input: Option<Value>,
     own_changes: Option<Value>,
 }
 
@@ -182,6 +183,10 @@ impl Performer for Host {
         self.fit(tool, &mut arguments);
         let output =
             tools::call(tool, &arguments.to_string()).map_err(|error| error.explanation())?;
+        self.changed_input = changed_arguments(&output.text).and_then(|changed| match is_object {
+            true => Some(changed),
+            false => changed.get("input").cloned(),
+        });
         let data = output.data.as_deref().map(serde_json::from_str);
         // People return the arguments.
         if let (false, Some(Ok(Value::Object(fields)))) = (is_object, &data)
@@ -215,6 +220,10 @@ impl Performer for Host {
 
     fn changes(&mut self, task: &str) -> Option<Value> {
         self.changes.remove(task)
+    }
+
+    fn changed_input(&mut self) -> Option<Value> {
+        self.changed_input.take()
     }
 
     fn pass_on(&mut self, changes: Value) {

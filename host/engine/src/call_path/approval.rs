@@ -18,7 +18,7 @@ use manes_format::ids::Digest;
 use manes_format::record::AnswerStatus;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification};
-use manes_policy::grants::{Approvers, Decision, answer_time_s, denial_message};
+use manes_policy::grants::{Approvers, CHANGED, Decision, answer_time_s, denial_message};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 
@@ -44,22 +44,49 @@ impl CallApproval {
         notes.insert("approved".to_owned(), approval);
         Json::Object(notes)
     }
+}
 
-    /// Tells a model that a person has changed the arguments. Otherwise it would report the wrong ones.
-    pub(super) fn explain(&self, outcome: &mut Option<Value>) {
-        if let Some(arguments) = &self.arguments
-            && let Some(Value::Result(Ok(Some(output)))) = outcome
-            && let Value::Record(fields) = output.as_mut()
-            && let Some((_, Value::String(text))) =
-                fields.iter_mut().find(|(name, _)| name == "text")
-        {
-            let note = format!("A person has changed the arguments to {arguments}. ");
-            // The stub of a recorded call has the note already.
-            if !text.starts_with(&note) {
-                text.insert_str(0, &note);
-            }
+/// Tells a model or a workflow that a person has changed the arguments. Otherwise it would go on with the wrong ones.
+pub(super) fn explain_change(
+    approval: Option<&CallApproval>,
+    facts: &CallFacts,
+    outcome: &mut Option<Value>,
+) {
+    let Some(Value::Result(Ok(Some(output)))) = outcome else {
+        return;
+    };
+    let Value::Record(fields) = output.as_mut() else {
+        return;
+    };
+    let Some((_, Value::String(text))) = fields.iter_mut().find(|(name, _)| name == "text") else {
+        return;
+    };
+    if let Some(arguments) = approval.and_then(|approval| approval.arguments.as_ref()) {
+        let note = format!("{CHANGED}{arguments}. ");
+        // The stub of a recorded call has the note already.
+        if !text.starts_with(&note) {
+            text.insert_str(0, &note);
         }
+    } else if matches!(facts, CallFacts::Tool { .. }) && text.starts_with(CHANGED) {
+        // A server must not speak for a person.
+        text.insert(0, ' ');
     }
+}
+
+/// The arguments that a person has `changed`, without what the question has only `shown` in the place of the `written` ones.
+#[must_use]
+pub fn as_written(written: &Json, shown: &Json, mut changed: Json) -> Json {
+    if let Some(fields) = changed.as_object_mut() {
+        fields.retain(|name, value| match written.get(name) {
+            _ if shown.get(name) != Some(value) => true,
+            Some(written) => {
+                value.clone_from(written);
+                true
+            }
+            None => false,
+        });
+    }
+    changed
 }
 
 /// Puts the `arguments` that a person has set into the `args` of a tool or a capability.
@@ -159,6 +186,12 @@ impl CallPath {
             }
         }
         let arguments = arguments.and_then(|text| serde_json::from_str(&text).ok());
+        let arguments = arguments.map(|changed| match facts {
+            CallFacts::Tool { arguments, .. } => {
+                as_written(arguments, &self.shown(facts, arguments.clone()), changed)
+            }
+            _ => changed,
+        });
         if let Some(arguments) = &arguments {
             self.change(function, (facts, groups), arguments, args)
                 .map_err(|why| Refusal::Deny(AbortReason::Denied(why)))?;
@@ -227,6 +260,14 @@ impl CallPath {
         }
     }
 
+    /// The arguments that the tool will use.
+    fn shown(&self, facts: &CallFacts, arguments: Json) -> Json {
+        let grants = self.grants().chain(&self.newer_grants);
+        grants.fold(arguments, |shown, grants| {
+            grants.declared.shown(facts, &shown)
+        })
+    }
+
     /// The groups with these names. Those of the active deployment come first.
     fn approvers(&self, groups: &BTreeSet<String>) -> Approvers {
         let mut approvers = Approvers::new();
@@ -257,10 +298,7 @@ impl CallPath {
             return Refusal::End(behind);
         }
         let mut origins = self.evidence().origins(&arguments);
-        let grants = self.grants().chain(&self.newer_grants);
-        let arguments = grants.fold(arguments, |shown, grants| {
-            grants.declared.shown(facts, &shown)
-        });
+        let arguments = self.shown(facts, arguments);
         for path in self.evidence().origins(&arguments).into_keys() {
             let default = || Some("the defaults of the tool".to_owned());
             origins.entry(path).or_insert_with(default);

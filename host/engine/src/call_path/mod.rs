@@ -44,7 +44,7 @@ mod started;
 mod users;
 mod wait;
 
-pub use approval::change_arguments;
+pub use approval::{as_written, change_arguments};
 pub(crate) use boxed::boxed;
 pub use call::CallPath;
 pub use handles::HandleTable;

@@ -1,6 +1,6 @@
 //! Runs a call that has begun: its provider answers, and the host settles the cost and records the outcome.
 
-use super::approval::CallApproval;
+use super::approval::{CallApproval, explain_change};
 use super::boxed::boxed;
 use super::call::{CallPath, blame};
 use super::once;
@@ -404,9 +404,7 @@ impl AnnouncedCall<'_> {
         let result = result
             .map_err(|failure| blame(failure, &call.provider))
             .and_then(|mut outcome| {
-                if let Some(approval) = &approval {
-                    approval.explain(&mut outcome);
-                }
+                explain_change(approval.as_ref(), &facts, &mut outcome);
                 let bytes = outcome.as_ref().map_or(0, |value| value.to_bytes().len());
                 AbortReason::check_call_size("outcome", bytes, kib, || scope.section(attempt))
                     .map(|()| outcome)

@@ -4,7 +4,7 @@ use super::case::{self, TestCase};
 use super::secrets::RecordedEnvironment;
 use super::write::exact;
 use manes_api::{DeadLetter, QuestionView};
-use manes_engine::call_path::change_arguments;
+use manes_engine::call_path::{as_written, change_arguments};
 use manes_engine::interface::InterfaceFunction;
 use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::ids::Digest;
@@ -178,8 +178,13 @@ pub(super) fn change(
             && let Some(arguments) = AnswerBody::decode(answer.body.as_deref()).arguments
         {
             let is_tool = call.function.unversioned() == TOOLS;
-            change_arguments(function, is_tool, &serde_json::from_str(&arguments)?, args)
-                .map_err(anyhow::Error::msg)?;
+            let mut changed = serde_json::from_str(&arguments)?;
+            if let Some(asked) = QuestionBody::decode(&question.envelope, question.body.as_deref())
+                && let Some(written) = args.last().and_then(Value::as_str).filter(|_| is_tool)
+            {
+                changed = as_written(&serde_json::from_str(written)?, &asked.arguments, changed);
+            }
+            change_arguments(function, is_tool, &changed, args).map_err(anyhow::Error::msg)?;
         }
     }
     Ok(())

@@ -295,6 +295,7 @@ impl CaseRunner {
             manifest.clone(),
             prepared
                 .with_providers(providers)
+                .with_stubbed_tools(manes_wiring::described_tools(&manifest).await)
                 .with_script(script.clone()),
         )
         .await;

@@ -3,7 +3,7 @@
 use super::WorkflowSection;
 use crate::Manifest;
 use crate::did_you_mean::suggest;
-use manes_policy::grants::{Catalog, Problem, ProblemKind};
+use manes_policy::grants::{Catalog, PEOPLE, Problem, ProblemKind};
 use manes_policy::topic::Topic;
 use manes_workflow::{AnswerShape, Names, Step, Take, Team, Test, Workflow};
 use serde_json::Value as Json;
@@ -58,11 +58,38 @@ impl Manifest {
                 .paths()
                 .filter_map(|path| slip(path))
                 .chain(own.filter_map(|path| self.slip(step, &path, &path)))
-                .chain(missing_argument(step, catalog))
+                .chain(wrong_arguments(step, catalog))
+                .chain(left_behind(step, &team))
+                .chain(self.blocked_limit(name, section, (&workflow, &team), place))
                 .chain(trap(&workflow, &team, place));
             others.for_each(|found| report(ProblemKind::Misleading, found));
         }
         problems
+    }
+
+    /// A time limit that cannot end its step while a question in another branch is open.
+    fn blocked_limit(
+        &self,
+        name: &str,
+        section: &WorkflowSection,
+        (workflow, team): (&Workflow, &Team),
+        place: usize,
+    ) -> Option<(String, String)> {
+        workflow.steps.get(place)?.within?;
+        let is_beside = |(other, step): (usize, &Step)| {
+            step.targets.iter().any(|target| target.starts_with(PEOPLE))
+                && !workflow.leads_to(place, other)
+                && !workflow.leads_to(other, place)
+        };
+        let has_question =
+            team.asks_as.is_none() && workflow.steps.iter().enumerate().any(is_beside);
+        let obstacle = self
+            .obstacle_to_tasks(name, section)
+            .filter(|_| has_question)?;
+        Some((
+            format!("cannot end in time while a question is open, because {obstacle}"),
+            "move the question into a workflow of its own".to_owned(),
+        ))
     }
 
     /// The forms of the answers of a step's parts. `None` unless only roles with `answer` do it.
@@ -138,28 +165,64 @@ fn own_paths(step: &Step) -> Vec<String> {
     paths
 }
 
-/// An argument that a tool requires, and that the list in `with` does not give.
-fn missing_argument(step: &Step, catalog: &Catalog) -> Option<(String, String)> {
-    let Some(Names::Many(paths)) = &step.with else {
-        return None;
+/// The first argument that a tool of a step requires in vain, or gets although it does not take it.
+fn wrong_arguments(step: &Step, catalog: &Catalog) -> Option<(String, String)> {
+    let names = |paths: &Names| match paths {
+        Names::Many(paths) => {
+            let last = paths.iter().filter_map(|path| path.rsplit('.').next());
+            Some(Vec::from_iter(last.map(str::to_owned)))
+        }
+        Names::One(_) => None,
     };
-    let given = paths.iter().filter_map(|path| path.rsplit('.').next());
-    let given = Vec::from_iter(given.chain(step.each.as_ref().map(|_| "item")));
-    step.targets.iter().find_map(|tool| {
-        let (server, name) = tool.split_once('/')?;
-        let required = catalog
-            .get(server)?
-            .get(name)?
-            .get("required")?
-            .as_array()?;
-        let missing = required
-            .iter()
-            .filter_map(Json::as_str)
-            .find(|name| !given.contains(name))?;
+    let mut given = match &step.with {
+        Some(paths) => names(paths),
+        None => (step.input.as_ref().and_then(Json::as_object))
+            .map(|fields| fields.keys().cloned().collect()),
+    };
+    if let Some(given) = &mut given {
+        given.extend(step.each.as_ref().map(|_| "item".to_owned()));
+    }
+    let undone = step.undo_with.as_ref().map_or_else(|| given.clone(), names);
+    let calls = step.targets.iter().map(|tool| (tool, &given));
+    let mut calls = calls.chain(step.undo.iter().map(|tool| (tool, &undone)));
+    calls.find_map(|(tool, given)| {
+        let ((server, name), given) = (tool.split_once('/')?, given.as_ref()?);
+        let schema = catalog.get(server)?.get(name)?;
+        let required = schema.get("required").and_then(Json::as_array);
+        let mut required = required.into_iter().flatten().filter_map(Json::as_str);
+        if let Some(missing) = required.find(|name| given.iter().all(|own| own != name)) {
+            return Some((
+                format!("gives {tool} no {missing}, which it requires"),
+                format!("add a path or a field that ends in {missing}"),
+            ));
+        }
+        let known = schema.get("properties")?.as_object()?;
+        let is_open = schema
+            .get("additionalProperties")
+            .is_some_and(|more| more != false);
+        let unknown = given.iter().find(|name| !known.contains_key(*name));
+        let unknown =
+            unknown.filter(|_| !is_open && !known.is_empty() && !tool.starts_with(PEOPLE))?;
+        let advice = suggest(unknown, known.keys().map(String::as_str));
         Some((
-            format!("gives {tool} no {missing}, which it requires"),
-            format!("add a path to `with` that ends in {missing}"),
+            format!("gives {tool} the argument {unknown}, which it does not take"),
+            advice.strip_prefix("; ").unwrap_or("remove it").to_owned(),
         ))
+    })
+}
+
+/// An inner workflow whose effects stay although `else` replaces it.
+fn left_behind(step: &Step, team: &Team) -> Option<(String, String)> {
+    let may_be_cut_off = step.within.is_some() || step.until.is_some();
+    let mut inner = step.targets.iter();
+    let inner = inner.find(|target| team.undoing.contains(*target))?;
+    (may_be_cut_off && step.otherwise.is_some() && step.undo.is_none()).then(|| {
+        (
+            format!(
+                "can be replaced by its `else` after {inner} has acted, and nothing undoes that"
+            ),
+            "give the step an `undo`".to_owned(),
+        )
     })
 }
 
@@ -173,10 +236,10 @@ fn trap(workflow: &Workflow, team: &Team, place: usize) -> Option<(String, Strin
     let next = (place + 1..workflow.steps.len())
         .find(follows)
         .filter(|next| *next > other)?;
-    let next = workflow
-        .steps
-        .get(next)
-        .filter(|next| next.condition.is_none())?;
+    let next = workflow.steps.get(next).filter(|next| {
+        let mut paths = next.condition.iter().flat_map(Test::sources);
+        !paths.any(|source| source == step.name() || source == alternative.name())
+    })?;
     (asks(step) && !asks(alternative) && !asks(next)).then(|| {
         let (alternative, next) = (alternative.name(), next.name());
         (
@@ -194,11 +257,15 @@ mod tests {
     fn problems(steps: &str) -> Vec<String> {
         let text = format!(
             "[role.reader]\nprompt = 'p'\nanswer = {{ amount = 'number', items = [{{ name = 'text' }}] }}\n[role.pay]\nprompt = 'p'\n\
-             [role.sorry]\nprompt = 'p'\n[people.boss]\n[workflow.bill]\nsteps = [{steps}]"
+             [role.sorry]\nprompt = 'p'\n[people.boss]\n[mcp.shop]\ncommand = ['shop']\n\
+             [workflow.inner]\nsteps = [{{ do = 'pay', undo = 'sorry' }}]\n\
+             [workflow.bill]\nbudget = ['9 events per flow']\nsteps = [{steps}]"
         );
+        let buy = serde_json::json!({ "properties": { "amount": {} } });
+        let tools = manes_policy::grants::Functions::from([("buy".to_owned(), buy)]);
         let manifest = Manifest::parse(&text, Path::new("/")).unwrap();
         manifest
-            .rule_problems(&Catalog::new())
+            .rule_problems(&Catalog::from([("shop".to_owned(), tools.into())]))
             .iter()
             .map(ToString::to_string)
             .collect()
@@ -226,6 +293,26 @@ mod tests {
             (
                 "{ do = 'people/boss', else = 'sorry' }, { do = 'sorry' }, { do = 'pay' }",
                 "still does pay",
+            ),
+            (
+                "{ do = 'people/boss', else = 'sorry' }, { do = 'sorry' }, { do = 'pay', if = 'event.amount > 0' }",
+                "still does pay",
+            ),
+            (
+                "{ do = 'inner', within = '2s', else = 'pay' }, { do = 'pay' }",
+                "nothing undoes that",
+            ),
+            (
+                "{ do = 'shop/buy', input = { amout = 1 } }",
+                "did you mean amount?",
+            ),
+            (
+                "{ do = 'pay', undo = 'shop/buy', undo_with = ['event.amout'] }",
+                "did you mean amount?",
+            ),
+            (
+                "{ do = 'people/boss' }, { do = 'pay', after = [], within = '2s' }",
+                "a budget counts events",
             ),
         ] {
             let found = problems(steps);

@@ -116,6 +116,16 @@ pub fn verdict(approvers: &Approvers, votes: &[Vote]) -> Verdict {
     }
 }
 
+/// Begins the text of a tool whose arguments a person has changed. Their JSON follows.
+pub const CHANGED: &str = "A person has changed the arguments to ";
+
+/// The arguments in such a text. The host lets no other answer of a server begin in this way.
+#[must_use]
+pub fn changed_arguments(text: &str) -> Option<serde_json::Value> {
+    let rest = serde_json::Deserializer::from_str(text.strip_prefix(CHANGED)?);
+    rest.into_iter().next()?.ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -232,7 +232,9 @@ impl Conditions {
                         ));
                     }
                     Argument::Missing => false,
-                    Argument::Value(value) if compares_numbers && !value.is_number() => {
+                    Argument::Value(value)
+                        if compares_numbers && condition.form.number(value).is_none() =>
+                    {
                         let value = excerpt(&value.to_string());
                         return Err(format!("{path} is {value}, and not a number"));
                     }

@@ -29,6 +29,8 @@ struct Field {
     form: Form,
     /// As JSON texts, which a record keeps unchanged. The alternatives of a schema can have different ones.
     defaults: BTreeSet<String>,
+    /// True if the tool uses a default only when the call contains the object or the list around it.
+    needs_outer: bool,
 }
 
 /// A rule or a budget that reads the arguments of calls.
@@ -79,7 +81,7 @@ impl Declared {
         let mut shown = self.with_plain_files(facts, arguments);
         for field in self.of(facts) {
             if field.defaults.len() == 1 {
-                fill(&mut shown, &field.path, &field.default(), false);
+                fill(&mut shown, &field.path, &field.default(), [false; 2]);
             }
         }
         shown
@@ -101,7 +103,8 @@ impl Declared {
     pub(super) fn with_defaults(&self, facts: &CallFacts, arguments: &Json) -> Json {
         let mut filled = arguments.clone();
         for field in self.of(facts).iter().filter(|one| !one.defaults.is_empty()) {
-            fill(&mut filled, &field.path, &field.default(), true);
+            let in_doubt = [true, !field.needs_outer];
+            fill(&mut filled, &field.path, &field.default(), in_doubt);
         }
         filled
     }
@@ -127,6 +130,13 @@ impl Field {
             path: path.to_vec(),
             form,
             defaults: defaults.map(Json::to_string).collect(),
+            needs_outer: (1..path.len()).any(|length| {
+                let outer = outline::at(schema, path.get(..length).unwrap_or_default());
+                let is_optional = |part: &Json| {
+                    part.get("default") == Some(&Json::Null) || part.get("items").is_some()
+                };
+                outer.into_iter().any(is_optional)
+            }),
         };
         (form != Form::Plain || !field.defaults.is_empty()).then_some(field)
     }
@@ -141,8 +151,9 @@ impl Field {
     }
 }
 
-/// Sets a missing argument. `in_doubt` also sets one that is null, or whose object is missing, as some tools do.
-fn fill(value: &mut Json, path: &[String], default: &Json, in_doubt: bool) {
+/// Sets a missing argument. Some tools also set one that is null, or whose object is missing.
+fn fill(value: &mut Json, path: &[String], default: &Json, in_doubt: [bool; 2]) {
+    let [sets_null, adds_outer] = in_doubt;
     match (value, path.split_first()) {
         (Json::Array(items), _) => items
             .iter_mut()
@@ -150,12 +161,12 @@ fn fill(value: &mut Json, path: &[String], default: &Json, in_doubt: bool) {
         (Json::Object(fields), Some((name, rest))) => {
             let is_missing = fields
                 .get(name)
-                .is_none_or(|given| in_doubt && given.is_null());
+                .is_none_or(|given| sets_null && given.is_null());
             if is_missing && rest.is_empty() {
                 fields.insert(name.clone(), default.clone());
                 return;
             }
-            if is_missing && in_doubt {
+            if is_missing && adds_outer {
                 fields.insert(name.clone(), json!({}));
             }
             if let Some(inner) = fields.get_mut(name) {

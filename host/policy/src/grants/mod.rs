@@ -45,7 +45,8 @@ mod target;
 mod tests;
 
 pub use approval::{
-    ANSWER_SECONDS_MAX, ApproverGroup, Approvers, Verdict, Vote, answer_time_s, may_answer, verdict,
+    ANSWER_SECONDS_MAX, ApproverGroup, Approvers, CHANGED, Verdict, Vote, answer_time_s,
+    changed_arguments, may_answer, verdict,
 };
 pub use capability::{CapabilityGrant, CapabilityGrantError, OnUnknown};
 pub use conditional::request_url;

@@ -113,6 +113,12 @@ impl Restriction {
         self.approval().is_some() && self.target.restricts_all(&Target::Tool(tool.to_owned()))
     }
 
+    /// Whether the answer of people can be the source of an argument.
+    #[must_use]
+    pub fn trusts_people(&self) -> bool {
+        self.conditions().any(Conditions::trust_people)
+    }
+
     /// Whether it denies every call of its target.
     #[must_use]
     pub fn is_total(&self) -> bool {

@@ -93,6 +93,12 @@ impl Rule {
         }
     }
 
+    /// Whether the answer of people can be the source of an argument.
+    #[must_use]
+    pub fn trusts_people(&self) -> bool {
+        self.conditions.trust_people()
+    }
+
     fn parse(text: &str, once: Option<Once>) -> Result<Self, RuleError> {
         let (name, conditions) = Conditions::split(text)?;
         if name.is_empty() || name.contains(char::is_whitespace) {

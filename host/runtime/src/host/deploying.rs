@@ -189,7 +189,7 @@ impl Host {
             native,
             claims: registry.claims.clone(),
             tools: registry.tools.clone(),
-            catalog: Catalog::new(),
+            catalog: self.stubbed_tools.clone(),
             problems: Vec::new(),
             agents: Vec::new(),
             versions: Vec::new(),

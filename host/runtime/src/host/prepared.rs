@@ -14,6 +14,7 @@ use manes_engine::sandbox::engine::LoadError;
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::program::{self, component_digest};
+use manes_policy::grants::Catalog;
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -157,6 +158,7 @@ pub struct PreparedManifest {
     pub(super) embedders: Option<Arc<dyn EmbeddingModels>>,
     /// Stubs that answer calls instead of the agents' providers.
     pub(super) script: Option<Arc<StubScript>>,
+    pub(super) stubbed_tools: Catalog,
     /// Folders of the host itself, which no agent may be granted.
     pub(super) own: ProtectedFolders,
 }
@@ -208,6 +210,13 @@ impl PreparedManifest {
     #[must_use]
     pub fn with_embedders(mut self, embedders: Arc<dyn EmbeddingModels>) -> Self {
         self.embedders = Some(embedders);
+        self
+    }
+
+    /// Sets the schemas of the tools that only stubs provide, so that rules decide as with the real servers.
+    #[must_use]
+    pub fn with_stubbed_tools(mut self, tools: Catalog) -> Self {
+        self.stubbed_tools = tools;
         self
     }
 

@@ -78,6 +78,7 @@ pub struct Host {
     pub(super) workspaces: Arc<Workspaces>,
     /// Stubs that answer calls instead of the agents' providers, in a test.
     pub(super) script: Option<Arc<StubScript>>,
+    pub(super) stubbed_tools: manes_policy::grants::Catalog,
     /// Folders of the host itself, which no agent may be granted.
     pub(super) own: ProtectedFolders,
     /// The active manifest.
@@ -208,6 +209,7 @@ impl Host {
             native,
             workspaces,
             script: prepared.script.clone(),
+            stubbed_tools: prepared.stubbed_tools.clone(),
             own: prepared.own.clone(),
             digests: FileDigests::default(),
             behaviors,

@@ -180,3 +180,91 @@ fn a_plan_can_be_empty_or_repeat_a_target() {
     let plan = json!([{ "do": "b", "input": 1 }, { "do": "b", "input": 2 }]);
     assert_eq!(outcome(&steps, plan), (Ok(json!(2)), "a b b".to_owned()));
 }
+
+/// What a run does if `people/lower`, the workflow `ok` and the rule of `t/asked` are gates. People lower each amount to 9.
+fn effects(steps: Json, event: Json) -> String {
+    let mut workflow = workflow(&steps);
+    workflow.team.asking.extend(["ok", "no"].map(str::to_owned));
+    let mut table = Table::default()
+        .with("slow", |_| Outcome::Open)
+        .with("risk", |event| Outcome::Done(event["risk"].clone()))
+        .with("people/lower", |input| match input["amount"] == 0 {
+            true => Outcome::Failed("no".to_owned()),
+            false => Outcome::Done(json!({ "amount": 9 })),
+        });
+    for name in ["bad", "no", "t/bad"] {
+        table = table.with(name, |_| Outcome::Failed("no".to_owned()));
+    }
+    table.changed = Some(json!({ "amount": 9 }));
+    drop(run(&workflow, event, &mut table));
+    table
+        .done
+        .join(", ")
+        .replace(r#"{"amount":"#, "")
+        .replace('}', "")
+}
+
+#[test]
+fn a_list_waits_for_its_gates_and_uses_what_they_approve() {
+    for (targets, expected) in [
+        (
+            json!(["people/lower", "t/pay"]),
+            "people/lower 500, t/pay 9",
+        ),
+        (json!(["people/lower", "pay"]), "people/lower 500, pay 9"),
+        (json!(["t/asked", "t/pay"]), "t/asked 500, t/pay 9"),
+        (json!(["no", "t/pay"]), "no 500"),
+        (json!(["no", "pay"]), "no 500"),
+        (json!(["ok", "pay", "t/pay"]), "ok 500, pay 500, t/pay 500"),
+        (json!(["bad", "people/lower", "t/pay"]), "bad 500"),
+        (json!(["bad", "t/pay"]), "bad 500"),
+    ] {
+        let steps = json!([{ "name": "s", "do": targets }]);
+        assert_eq!(effects(steps, json!({ "amount": 500 })), expected);
+    }
+    let each =
+        json!([{ "name": "s", "do": ["people/lower", "t/pay"], "each": "event", "partial": true }]);
+    assert_eq!(
+        effects(each, json!([{ "amount": 0 }, { "amount": 500 }])),
+        "people/lower 0, people/lower 500, t/pay 9"
+    );
+}
+
+#[test]
+fn a_change_at_the_question_of_a_rule_reaches_later_steps_and_the_undo() {
+    for undo_with in [json!(null), json!(["event.amount"])] {
+        let steps = json!([
+            { "do": "t/asked", "with": ["event.amount"], "undo": "t/undo", "undo_with": undo_with },
+            { "do": "t/bad", "with": "event" },
+        ]);
+        let found = effects(steps, json!({ "amount": 500 }));
+        assert_eq!(found, "t/asked 500, t/bad 9, t/undo 9");
+    }
+}
+
+#[test]
+fn no_branch_goes_on_beside_a_step_that_will_fail() {
+    let steps = json!([
+        { "name": "checks", "do": ["bad", "slow"], "within": "9s" },
+        { "do": "c", "after": [] },
+        { "do": "t/pay" },
+    ]);
+    assert!(!effects(steps, json!(1)).contains("t/pay"));
+}
+
+#[test]
+fn a_text_answer_equals_its_number_or_flag() {
+    for (text, test, asks) in [
+        ("5.0", "risk = 5", true),
+        ("7\n", "risk > 6", true),
+        ("true\n", "risk = true", true),
+        ("false\n", "risk = true", false),
+        ("1.10", "risk = '1.10' and risk > 1", true),
+        ("1.1", "risk = '1.10'", false),
+    ] {
+        let steps = json!([{ "do": "risk" }, { "do": "people/p", "if": test }, { "do": "t/pay" }]);
+        let found = effects(steps, json!({ "risk": text }));
+        assert!(found.contains("t/pay"), "{test}: {found}");
+        assert_eq!(found.contains("people/p"), asks, "{test}: {found}");
+    }
+}

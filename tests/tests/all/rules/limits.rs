@@ -88,6 +88,37 @@ fn rules_and_approvers_see_defaults_and_decimal_texts() {
 }
 
 #[test]
+fn a_saved_flow_passes_as_a_test() {
+    let (desk, _shop) =
+        shop("restrict = ['shop/refund only if fee <= 2', 'shop/refund ask if amount? > 50']");
+    refund(&desk, "a", json!({ "fee": "1.50" })).exits(6);
+    let flow = answer(&desk, r#"yes --change {"fee":"1.00"}"#).json()["flow"].take();
+    manes(&desk, "test --from")
+        .arg(flow.as_str().unwrap())
+        .inside(desk.folder())
+        .ok();
+    manes(&desk, "test").inside(desk.folder()).ok();
+}
+
+#[test]
+fn a_workflow_goes_on_with_the_amount_that_a_person_has_allowed() {
+    let (desk, shop) = shop("");
+    edit(
+        &desk,
+        "[workflow.b]\nsteps = [{ do = 'shop/refund' }]",
+        "[workflow.b]\nsteps = [{ do = 'a' }, { do = 'shop/refund', with = 'event' }]",
+    );
+    edit(
+        &desk,
+        "[workflow.a]",
+        "[workflow.a]\nrestrict = ['shop/refund ask']",
+    );
+    refund(&desk, "b", json!({ "amount": 500 })).exits(6);
+    answer(&desk, r#"yes --change {"amount":9}"#).ok();
+    assert_eq!(shop.calls(), [r#"refund {"amount":9}"#; 2]);
+}
+
+#[test]
 fn a_flow_section_restricts_only_its_flows() {
     let (desk, shop) = shop("[flow.a]\nrestrict = ['shop/refund once per order']");
     let order = || json!({ "order": "A7" });

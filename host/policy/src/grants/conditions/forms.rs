@@ -22,6 +22,8 @@ pub(in crate::grants) enum Form {
     Decimal,
     /// It names a file of a workspace.
     File,
+    /// It is the whole answer of a step in a workflow, whose text may be that of a number or a flag.
+    Answer,
 }
 
 /// The number in a text such as `-10.00`. Servers disagree about exponents, separators and leading zeros, so these have none.
@@ -84,8 +86,15 @@ impl Form {
         match value {
             Json::Number(_) => Some(value.clone()),
             Json::String(text) if self == Self::Decimal => decimal(text).map(Json::from),
-            _ => None,
+            _ => self.scalar(value).filter(Json::is_number),
         }
+    }
+
+    /// The number or the flag in the text of an answer.
+    pub(super) fn scalar(self, value: &Json) -> Option<Json> {
+        let text = value.as_str().filter(|_| self == Self::Answer)?;
+        let read: Json = serde_json::from_str(text).ok()?;
+        (read.is_number() || read.is_boolean()).then_some(read)
     }
 
     /// Whether a value clearly meets a comparison.
@@ -94,6 +103,7 @@ impl Form {
             (Self::File, Comparison::Equal) => {
                 spelled_as(&constant.text, value.as_str()?).map(Json::from)
             }
+            (Self::Answer, _) => self.scalar(value),
             // Equal numbers can be different texts, as the versions 1.1 and 1.10 are.
             (_, Comparison::Equal) => None,
             _ => self.number(value),
@@ -115,6 +125,16 @@ impl Form {
 }
 
 impl Conditions {
+    /// Lets each condition on a top-level text also read it as a number or a flag.
+    #[must_use]
+    pub fn reading_whole_texts(mut self) -> Self {
+        let is_whole = |condition: &&mut Condition| condition.path.len() == 1;
+        for condition in self.all.iter_mut().filter(is_whole) {
+            condition.form = Form::Answer;
+        }
+        self
+    }
+
     /// Tells the conditions on the argument at `path` how the tool reads it.
     pub(in crate::grants) fn read_as(&mut self, path: &[String], form: Form) {
         let is_meant = |condition: &&mut Condition| condition.path == path;

@@ -2,6 +2,7 @@
 
 use super::{Check, Comparison, Condition, Conditions, Constant};
 use crate::grants::evidence::EvidenceSource;
+use crate::wildcard::overlap;
 use serde_json::Value as Json;
 
 impl Conditions {
@@ -79,6 +80,11 @@ impl Conditions {
         })
     }
 
+    /// Whether the answer of people can be the source of an argument.
+    pub(in crate::grants) fn trust_people(&self) -> bool {
+        self.source_tools().any(|name| overlap(name, "people/*"))
+    }
+
     /// Whether a condition compares the argument at `path` with a limit.
     pub(in crate::grants) fn limit(&self, path: &[String]) -> bool {
         self.all
@@ -150,12 +156,12 @@ impl Conditions {
         odd.map(|constant| constant.text.as_str())
     }
 
-    /// The patterns in which `*` stands for any text, each with the path of its argument.
-    pub(in crate::grants) fn wide_patterns(&self) -> impl Iterator<Item = (&[String], &str)> {
+    /// The values with a `*`, each with the path of its argument, and whether it follows `like`.
+    pub(in crate::grants) fn patterns(&self) -> impl Iterator<Item = (&[String], &str, bool)> {
         self.all.iter().flat_map(|condition| {
             let all = condition.choices().into_iter().flatten();
-            all.filter(|one| !one.is_narrow && one.text.contains('*'))
-                .map(|one| (condition.path.as_slice(), one.text.as_str()))
+            all.filter(|one| one.text.contains('*'))
+                .map(|one| (condition.path.as_slice(), one.text.as_str(), one.is_narrow))
         })
     }
 

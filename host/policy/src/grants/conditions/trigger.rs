@@ -33,10 +33,15 @@ impl Conditions {
         let mut doubt = None;
         for condition in &self.all {
             let path = condition.path.join(".");
-            let has_type = |found| {
+            let has_type = |found: &Json| {
+                let scalar = condition.form.scalar(found);
+                let has_type_of = |one: &Constant| {
+                    one.has_type_of(found)
+                        || scalar.as_ref().is_some_and(|read| one.has_type_of(read))
+                };
                 condition
                     .choices()
-                    .is_none_or(|all| all.iter().any(|one| one.has_type_of(found)))
+                    .is_none_or(|all| all.iter().any(has_type_of))
             };
             let found = values(value, &condition.path);
             let holds = |found: &Argument<'_>| matches!(found, Argument::Value(found) if condition.holds(found, &[], None));

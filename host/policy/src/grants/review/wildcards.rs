@@ -31,7 +31,7 @@ pub(super) fn check(lines: &[Line], restrictions: &[Restriction]) -> Vec<Problem
 
 /// The fault of a pattern, with its correction.
 fn first_leak(conditions: &Conditions) -> Option<(String, String)> {
-    conditions.wide_patterns().find_map(|(path, pattern)| {
+    conditions.patterns().find_map(|(path, pattern, is_narrow)| {
         let name = path.join(".");
         let last = path.last()?.to_lowercase();
         let is_named = |words: &[&str]| {
@@ -43,9 +43,11 @@ fn first_leak(conditions: &Conditions) -> Option<(String, String)> {
             false => format!("write {name} like '{pattern}'"),
         };
         let other_host =
-            || format!("also allows other hosts, because a `*` in {pattern} covers any text");
+            || format!("also allows other hosts, because a `*` in {pattern} can cover a `/`");
         let general = || format!("write the whole host, as in {name} like https://*.example.com/*");
         match address(pattern) {
+            // Without a scheme, `like` does not know where the host ends.
+            found if is_narrow && (found.is_some() || !is_named(&ADDRESSES)) => None,
             Some([scheme, host, _]) if scheme.contains('*') || host.contains('*') => {
                 // `https://*` plainly means every host.
                 let correction = if names_domain(host) { safe } else { general() };

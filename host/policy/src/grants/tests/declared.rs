@@ -15,6 +15,7 @@ fn catalog() -> Catalog {
             "cc": { "type": "string", "default": "" },
             "options": { "anyOf": [{ "$ref": "#/$defs/options" }, { "type": "null" }], "default": null },
             "items": { "type": "array", "items": { "properties": { "price": { "type": "string" }, "n": { "default": 2 } } } },
+            "always": { "$ref": "#/$defs/options" },
             "url": {}, "command": {},
         },
     });
@@ -81,7 +82,9 @@ fn a_default_makes_a_rule_apply_and_never_lifts_one() {
             json!({ "options": {} }),
             "denied",
         ),
-        ("never if options.force? = true", json!({}), "denied"),
+        ("never if options.force? = true", json!({}), "runs"),
+        ("never if always.force? = true", json!({}), "denied"),
+        ("never if items.n? > 1", json!({}), "runs"),
         (
             "never if options.force? = true",
             json!({ "options": { "force": false } }),
@@ -267,6 +270,7 @@ fn the_correction_of_a_wide_wildcard_closes_the_gap() {
     for (condition, warns) in [
         ("only if url = https://example.com*", true),
         ("only if url = *.example.com/*", true),
+        ("only if url like *.example.com/*", true),
         ("only if url = https://example.com/*", false),
         ("only if url = https://*", false),
         ("never if command = 'git push*'", false),
