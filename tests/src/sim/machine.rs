@@ -90,6 +90,7 @@ struct MachineState {
     /// The point at which the machine is cut off, and the number of visits to skip before.
     plan: Option<(CutPoint, u64)>,
     off: bool,
+    starts: u64,
     recovering: bool,
     hits: BTreeMap<CutPoint, u64>,
 }
@@ -111,6 +112,13 @@ impl Machine {
         let mut state = self.state();
         state.plan = plan;
         state.off = false;
+        state.starts += 1;
+    }
+
+    /// Returns how often the machine was switched on.
+    #[must_use]
+    pub fn starts(&self) -> u64 {
+        self.state().starts
     }
 
     /// Marks the beginning or the end of a start on the data of a previous host.

@@ -33,6 +33,8 @@ pub struct SharedMachines {
 #[derive(Debug)]
 struct SimConnection {
     machine: Machine,
+    /// The connection ends with its host, and does not come back with the machine.
+    start: u64,
     seed: Mutex<Seed>,
 }
 
@@ -53,7 +55,7 @@ impl Connection for SimConnection {
     }
 
     fn is_cut_off(&self) -> bool {
-        self.machine.is_off()
+        self.machine.is_off() || self.machine.starts() != self.start
     }
 }
 
@@ -126,6 +128,7 @@ impl SharedMachines {
     ) -> Result<EmbeddedLedger, ClusterError> {
         let connection = SimConnection {
             machine: machine.clone(),
+            start: machine.starts(),
             seed: Mutex::new(seed),
         };
         let server = self.server.connect(Arc::new(connection));
