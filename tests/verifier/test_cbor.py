@@ -111,6 +111,9 @@ class Types(unittest.TestCase):
             if not isinstance(good, str):
                 wrong.append("text")
             wrong.append(b"x" * (len(good) + 1) if isinstance(good, bytes) else b"")
+            if key == 45:
+                wrong.remove([])
+                wrong += [[["amount"]], [["amount", -1]], [[1, 1]]]
             for value in wrong:
                 with self.subTest(key=key, value=value):
                     with self.assertRaises(Refused):

@@ -243,6 +243,6 @@ pub struct ApplyReply {
     /// Agents and capabilities that wait for an interface.
     pub waiting: Vec<String>,
     /// The keys for all agents that have changed, such as `schedule`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     pub settings: Vec<String>,
 }

@@ -166,10 +166,11 @@ fn a_ledger_whose_records_were_deleted_is_not_begun_again_and_can_be_saved() {
         }
         let last = last_message(&server);
         let said = if is_emptied { UNFIT } else { DELETED };
-        let verified = manes(&first, &ledger).arg("verify").ok();
-        assert!(verified.stderr.contains(said), "{}", verified.stderr);
         manes(&first, &ledger)
-            .arg("backup")
+            .arg("verify")
+            .refuses(5, &[said, "This machine's copy has it"]);
+        manes(&first, &ledger)
+            .args(["backup", "--allow-stale"])
             .arg(first.ledger())
             .ok();
         Cmd::manes(&first).arg("verify").ok();
