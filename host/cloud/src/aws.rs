@@ -1,6 +1,7 @@
 //! The credentials of AWS, and its Signature Version 4.
 
 use crate::crypto::Ring;
+use crate::endpoints::{BedrockSettings, Endpoints};
 use crate::{CloudError, Credential, Kind, Machine};
 use reqsign_aws_v4::{
     AssumeRoleWithWebIdentityCredentialProvider, Credential as Keys, DefaultCredentialProvider,
@@ -13,11 +14,11 @@ use reqsign_core::time::Timestamp;
 use reqsign_core::{Context, Error, ProvideCredentialDyn, SignRequest as _};
 use tokio::time::Instant;
 
-/// The beginnings of host names, and the variables that can move these servers.
-const ENDPOINTS: [(&str, &str); 3] = [
-    ("sts.", "AWS_ENDPOINT_URL_STS"),
-    ("portal.sso.", "AWS_ENDPOINT_URL_SSO"),
-    ("oidc.", "AWS_ENDPOINT_URL_SSO_OIDC"),
+/// The beginnings of host names, and the services whose endpoints can move these servers.
+const SERVICES: [(&str, &str); 3] = [
+    ("sts.", "sts"),
+    ("portal.sso.", "sso"),
+    ("oidc.", "sso_oidc"),
 ];
 const VARIABLES: &str = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
 const MISSING: &str =
@@ -60,35 +61,25 @@ impl Account {
         Ok(account)
     }
 
-    /// `endpoint` is the address that the profile sets for all services.
-    fn context(&self, machine: &Machine, endpoint: Option<&str>) -> Context {
+    /// `moved` is that of [`Machine::context`].
+    fn context(&self, machine: &Machine, moved: Vec<(&'static str, String)>) -> Context {
         let mut variables = machine.variables();
-        variables.extend(
-            self.profile
-                .clone()
-                .map(|name| ("AWS_PROFILE".to_owned(), name)),
-        );
+        let profile = self.profile.as_ref().or_else(|| {
+            let names = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"];
+            names.into_iter().find_map(|name| variables.get(name))
+        });
+        let profile = profile.map(|name| ("AWS_PROFILE".to_owned(), name.clone()));
+        variables.extend(profile);
         if !self.region.is_empty() {
             variables.insert("AWS_REGION".to_owned(), self.region.clone());
         }
-        let moved = ENDPOINTS
-            .into_iter()
-            .filter_map(|(host, name)| {
-                Some((
-                    host,
-                    variables
-                        .get(name)
-                        .map(String::as_str)
-                        .or(endpoint)?
-                        .to_owned(),
-                ))
-            })
-            .collect();
         machine.context(variables, moved)
     }
 
     async fn read_profile(&self, machine: &Machine) -> Result<Profile, CloudError> {
-        let profile = SharedConfig::new().load(&self.context(machine, None)).await;
+        let profile = SharedConfig::new()
+            .load(&self.context(machine, Vec::new()))
+            .await;
         profile.map_err(|error| {
             CloudError::of("the files with the AWS profiles cannot be read", &error)
         })
@@ -96,7 +87,10 @@ impl Account {
 
     pub(crate) async fn fetch(&self, machine: &Machine) -> Result<Credential, CloudError> {
         let profile = self.read_profile(machine).await?;
-        let context = self.context(machine, profile.endpoint_url());
+        let usual = self.context(machine, Vec::new());
+        let endpoints = Endpoints::read(&usual, &profile).await?;
+        let moved = |(host, service)| Some((host, endpoints.of(service)?));
+        let context = self.context(machine, SERVICES.into_iter().filter_map(moved).collect());
         let (name, source) = self.source(&context, &profile);
         machine.check_source(&name)?;
         let keys = source.provide_credential_dyn(&context).await;
@@ -147,6 +141,24 @@ impl Account {
         };
         (name.to_owned(), source)
     }
+}
+
+/// Reads the variables and the profile, but no credential.
+///
+/// # Errors
+/// The profile or its section of services cannot be read.
+pub async fn bedrock_settings(
+    machine: &Machine,
+    profile: Option<String>,
+) -> Result<BedrockSettings, String> {
+    let region = String::new();
+    let account = Account { profile, region };
+    let read = async {
+        let profile = account.read_profile(machine).await?;
+        let context = account.context(machine, Vec::new());
+        Ok(Endpoints::read(&context, &profile).await?.of_bedrock())
+    };
+    read.await.map_err(|error: CloudError| error.reason)
 }
 
 fn source_in(profile: &Profile) -> Option<Source> {

@@ -5,9 +5,12 @@
 
 mod aws;
 mod crypto;
+mod endpoints;
 mod google;
 mod machine;
 
+pub use aws::bedrock_settings;
+pub use endpoints::BedrockSettings;
 pub use machine::Machine;
 
 use reqsign_core::SigningCredential as _;

@@ -2,7 +2,7 @@
 
 use super::Service;
 use crate::dialect::Format;
-use manes_cloud::{Identity, Machine};
+use manes_cloud::{BedrockSettings, Identity, Machine, bedrock_settings};
 use manes_manifest::{CloudAuth, ModelSection, SecretValue, dotenv};
 use std::path::Path;
 
@@ -22,8 +22,8 @@ impl Service {
         folder: &Path,
         http: &reqwest::Client,
     ) -> Result<Destination, String> {
-        let file = dotenv::file(folder);
         let machine = || {
+            let file = dotenv::file(folder);
             Machine::new(
                 folder,
                 move || dotenv::variables(&file).unwrap_or_default(),
@@ -51,50 +51,95 @@ impl Service {
             };
             value.filter(|value| !value.is_empty())
         };
-        let setting = |given: &Option<String>, variables: [&str; 2]| {
-            given
-                .clone()
-                .or_else(|| variables.into_iter().find_map(variable))
+        let warn =
+            |text: String| tracing::warn!(target: "manes::manifest", "{}: {text}", section.uses);
+        // The makers' SDKs disagree about which of these variables counts.
+        let setting = |given: &Option<String>, variables: &[&str]| {
+            if given.is_some() {
+                return given.clone();
+            }
+            let mut set = variables
+                .iter()
+                .filter_map(|name| Some((name, variable(name)?)));
+            let (name, value) = set.next()?;
+            if let Some((other, _)) = set.find(|(_, other)| *other != value) {
+                warn(format!(
+                    "{name} and {other} differ, and the host follows {name}"
+                ));
+            }
+            Some(value)
         };
+        if section.auth == Some(CloudAuth::Aws) {
+            setting(&section.profile, &["AWS_PROFILE", "AWS_DEFAULT_PROFILE"]);
+        }
         let address = if let Some(url) = &section.url {
             url.clone()
         } else if self.format == Format::Converse {
-            let region = setting(&section.region, ["AWS_REGION", "AWS_DEFAULT_REGION"]);
-            let region = identity
-                .as_ref()
-                .and_then(Identity::region)
-                .or(region.as_deref())
-                .unwrap_or("us-east-1");
-            let of_sdk = |name| variable(name).filter(|_| !is_earlier_form);
-            match (
-                of_sdk("AWS_ENDPOINT_URL_BEDROCK_RUNTIME"),
-                of_sdk("AWS_USE_FIPS_ENDPOINT"),
-            ) {
-                (Some(address), _) => address,
-                (_, Some(fips)) if fips.eq_ignore_ascii_case("true") => {
-                    of_bedrock(region)?.replacen("runtime", "runtime-fips", 1)
+            let region = setting(&section.region, &["AWS_REGION", "AWS_DEFAULT_REGION"]);
+            let of_sdk = bedrock_settings(&machine(), section.profile.clone()).await;
+            match identity.as_ref().and_then(Identity::region) {
+                Some(region) => of_bedrock(region, &of_sdk?)?,
+                // With an API key, only these variables have ever chosen the address.
+                None => {
+                    let own = |name| variable(name).filter(|_| !is_earlier_form);
+                    let settings = BedrockSettings {
+                        endpoint: own("AWS_ENDPOINT_URL_BEDROCK_RUNTIME"),
+                        uses_fips: own("AWS_USE_FIPS_ENDPOINT")
+                            .is_some_and(|fips| fips.eq_ignore_ascii_case("true")),
+                        ..BedrockSettings::default()
+                    };
+                    let region = region.as_deref().unwrap_or("us-east-1");
+                    let (address, of_sdk) =
+                        (of_bedrock(region, &settings)?, of_sdk.unwrap_or_default());
+                    let configured = section.region.as_ref().or(of_sdk.region.as_ref());
+                    if let Ok(other) =
+                        of_bedrock(configured.map_or(region, String::as_str), &of_sdk)
+                        && other != address
+                    {
+                        warn(format!(
+                            "the host sends prompts to {address}, but your settings for AWS name the endpoint {other}; choose one with `url`"
+                        ));
+                    }
+                    address
                 }
-                _ => of_bedrock(region)?,
             }
         } else if self.is_vertex() {
-            let project = setting(
-                &section.project,
-                ["VERTEX_PROJECT_ID", "GOOGLE_CLOUD_PROJECT"],
-            );
+            // Anthropic's SDK has variables of its own, which come last.
+            let (is_claude, count) = match self.format {
+                Format::Anthropic => (true, 3),
+                _ => (false, 2),
+            };
+            let projects = [
+                "VERTEX_PROJECT_ID",
+                "GOOGLE_CLOUD_PROJECT",
+                "ANTHROPIC_VERTEX_PROJECT_ID",
+            ];
+            let regions = [
+                "VERTEX_LOCATION",
+                "GOOGLE_CLOUD_LOCATION",
+                "CLOUD_ML_REGION",
+            ];
+            let [projects, regions] =
+                [&projects, &regions].map(|all| all.get(..count).unwrap_or_default());
+            let moved = match is_claude {
+                true => "ANTHROPIC_VERTEX_BASE_URL",
+                false => "GOOGLE_VERTEX_BASE_URL",
+            };
+            if dotenv::credential(folder, moved).is_ok_and(|url| !url.is_empty()) {
+                warn(format!(
+                    "the host does not follow {moved}; name that endpoint in `url`"
+                ));
+            }
+            let project = setting(&section.project, projects);
             let project =
                 project.or_else(|| identity.as_ref()?.project(key.map(SecretValue::reveal)));
             let missing = "Vertex needs the id of your Google Cloud project; add project = \"ID\"";
             match (&project, &identity) {
                 (None, Some(_)) => return Err(missing.to_owned()),
-                (None, None) => {
-                    tracing::warn!(target: "manes::manifest", "{}: {missing}", section.uses)
-                }
+                (None, None) => warn(missing.to_owned()),
                 _ => {}
             }
-            let region = setting(
-                &section.region,
-                ["VERTEX_LOCATION", "GOOGLE_CLOUD_LOCATION"],
-            );
+            let region = setting(&section.region, regions);
             of_vertex(
                 &project.unwrap_or_default(),
                 region.as_deref().unwrap_or("global"),
@@ -106,13 +151,21 @@ impl Service {
     }
 }
 
-fn of_bedrock(region: &str) -> Result<String, String> {
-    let domain = match checked(region, "region", "-")?.split('-').next() {
-        Some("cn") => "amazonaws.com.cn",
-        Some("eusc") => "amazonaws.eu",
-        _ => "amazonaws.com",
+fn of_bedrock(region: &str, settings: &BedrockSettings) -> Result<String, String> {
+    if let Some(endpoint) = &settings.endpoint {
+        return Ok(endpoint.clone());
+    }
+    let partition = checked(region, "region", "-")?.split('-').next();
+    let domain = match (partition, settings.uses_dual_stack) {
+        (Some("cn"), false) => "amazonaws.com.cn",
+        (Some("cn"), true) => "api.amazonwebservices.com.cn",
+        (Some("eusc"), false) => "amazonaws.eu",
+        (Some("eusc"), true) => "api.amazonwebservices.eu",
+        (_, false) => "amazonaws.com",
+        (_, true) => "api.aws",
     };
-    Ok(format!("https://bedrock-runtime.{region}.{domain}"))
+    let fips = if settings.uses_fips { "-fips" } else { "" };
+    Ok(format!("https://bedrock-runtime{fips}.{region}.{domain}"))
 }
 
 fn of_vertex(project: &str, region: &str) -> Result<String, String> {
@@ -145,7 +198,7 @@ mod tests {
     #[test]
     fn regions_select_the_addresses_that_the_clouds_own_clients_use() {
         assert_eq!(
-            of_bedrock("eu-central-1").unwrap(),
+            of_bedrock("eu-central-1", &BedrockSettings::default()).unwrap(),
             "https://bedrock-runtime.eu-central-1.amazonaws.com"
         );
         for (region, host) in [
@@ -158,6 +211,9 @@ mod tests {
                 format!("https://{host}.googleapis.com/v1/projects/shop/locations/{region}")
             );
         }
-        assert!(of_bedrock("example.com/").is_err() && of_vertex("My shop", "eu").is_err());
+        assert!(
+            of_bedrock("example.com/", &BedrockSettings::default()).is_err()
+                && of_vertex("My shop", "eu").is_err()
+        );
     }
 }

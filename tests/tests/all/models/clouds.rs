@@ -11,7 +11,11 @@ use std::fs;
 
 const PROFILES: &str = "[profile base]\naws_access_key_id = BASE\naws_secret_access_key = canary\n\
     [profile role]\nrole_arn = arn:aws:iam::123456789012:role/shop\nsource_profile = base\n\
-    [profile program]\ncredential_process = cat keys.json\n[profile broken]\ncredential_process = false\n";
+    [profile program]\ncredential_process = cat keys.json\n[profile broken]\ncredential_process = false\n\
+    [profile private]\nregion = eu-west-3\nservices = own\nendpoint_url = https://all.example\ncredential_process = cat keys.json\n\
+    [services own]\ns3 =\n  endpoint_url = https://s3.example\nbedrock_runtime =\n  endpoint_url = https://private.example\n\
+    [profile fips]\nregion = us-west-2\nuse_fips_endpoint = true\ncredential_process = cat keys.json\n\
+    [profile lost]\nregion = us-west-2\nservices = gone\n";
 
 fn keys(id: &str) -> serde_json::Value {
     json!({
@@ -285,37 +289,112 @@ fn a_token_of_google_is_kept_until_it_expires_or_is_refused() {
     }
 }
 
+/// A turn whose model has no `url`, with the proxy that gets its requests.
+fn addressed(section: &str, variables: &str) -> (Cmd, Mock, Desk) {
+    let server = Mock::new(cloud);
+    let desk = project(&server, "", "", variables);
+    desk.write_manifest(&format!(
+        "[role.clerk]\nprompt = 'Help.'\n[model.default]\n{section}\nproxy = 'http://{}'",
+        server.address
+    ));
+    let mut command = isolated(ask(&desk, "Hi"), &desk, &server).env("AWS_ENDPOINT_URL", "");
+    // An empty variable of the process would hide the one in `.env`.
+    for (name, value) in variables.lines().filter_map(|line| line.split_once('=')) {
+        if name == "AWS_ENDPOINT_URL" {
+            command = command.env(name, value);
+        }
+    }
+    (command, server, desk)
+}
+
 #[test]
-fn the_variables_and_the_section_select_the_address() {
-    for (section, variables, host) in [
+fn the_address_is_that_of_the_makers_sdk_or_the_host_says_why_not() {
+    let (signed, keyed) = ("uses = 'bedrock/m'\nauth = 'aws'", "uses = 'bedrock/m'");
+    let claude = "uses = 'vertex/claude-sonnet-5'\nproject = 'shop'";
+    for (section, variables, host, warning) in [
         (
             "uses = 'bedrock_api/m'",
             "AWS_BEARER_TOKEN_BEDROCK=k\nAWS_REGION=eu-west-1",
             "bedrock-runtime.us-east-1.amazonaws.com",
+            "eu-west-1",
         ),
         (
-            "uses = 'bedrock/m'\nauth = 'aws'",
+            keyed,
+            "AWS_BEARER_TOKEN_BEDROCK=k\nAWS_PROFILE=private",
+            "bedrock-runtime.us-east-1.amazonaws.com",
+            "private.example",
+        ),
+        (
+            keyed,
+            "AWS_BEARER_TOKEN_BEDROCK=k\nAWS_REGION=eu-west-1",
+            "bedrock-runtime.eu-west-1.amazonaws.com",
+            "",
+        ),
+        (
+            signed,
             "AWS_PROFILE=base\nAWS_REGION=eu-west-1",
             "bedrock-runtime.eu-west-1.amazonaws.com",
+            "",
+        ),
+        (signed, "AWS_DEFAULT_PROFILE=private", "private.example", ""),
+        (
+            signed,
+            "AWS_PROFILE=private\nAWS_ENDPOINT_URL=https://other.example",
+            "other.example",
+            "",
         ),
         (
-            "uses = 'vertex/gemini-3'\nproject = 'shop'\nregion = 'global'",
-            "VERTEX_API_KEY=sesame",
+            signed,
+            "AWS_PROFILE=private\nAWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true",
+            "bedrock-runtime.eu-west-3.amazonaws.com",
+            "",
+        ),
+        (
+            signed,
+            "AWS_PROFILE=fips\nAWS_USE_DUALSTACK_ENDPOINT=true",
+            "bedrock-runtime-fips.us-west-2.api.aws",
+            "",
+        ),
+        (
+            signed,
+            "AWS_PROFILE=fips\nAWS_DEFAULT_PROFILE=private",
+            "bedrock-runtime-fips.us-west-2.amazonaws.com",
+            "AWS_DEFAULT_PROFILE differ",
+        ),
+        (
+            "uses = 'vertex/gemini-3'\nproject = 'shop'",
+            "VERTEX_API_KEY=sesame\nCLOUD_ML_REGION=europe-west1",
             "aiplatform.googleapis.com",
+            "",
+        ),
+        (
+            claude,
+            "VERTEX_API_KEY=sesame\nCLOUD_ML_REGION=europe-west1",
+            "europe-west1-aiplatform.googleapis.com",
+            "",
+        ),
+        (
+            claude,
+            "VERTEX_API_KEY=sesame\nANTHROPIC_VERTEX_BASE_URL=https://a.example",
+            "aiplatform.googleapis.com",
+            "does not follow",
         ),
     ] {
-        let server = Mock::new(cloud);
-        let desk = project(&server, "", "", variables);
-        desk.write_manifest(&format!(
-            "[role.clerk]\nprompt = 'Help.'\n[model.default]\n{section}\nproxy = 'http://{}'",
-            server.address
-        ));
-        isolated(ask(&desk, "Hi"), &desk, &server).exits(3);
-        assert_eq!(
-            server.requests()[0].line,
-            format!("CONNECT {host}:443 HTTP/1.1")
+        let (command, server, _desk) = addressed(section, variables);
+        let said = command.exits(3).stderr;
+        let line = format!("CONNECT {host}:443 HTTP/1.1");
+        assert_eq!(server.requests()[0].line, line, "{variables}");
+        let warns = ["choose one with", " differ,", "does not follow"]
+            .iter()
+            .any(|words| said.contains(words));
+        assert!(
+            said.contains(warning) && warns != warning.is_empty(),
+            "{variables}: {said}"
         );
     }
+    let (command, server, _desk) = addressed(signed, "AWS_PROFILE=lost");
+    command.refuses(1, &["[services gone]"]);
+    assert!(server.requests().is_empty());
 }
 
 #[test]
