@@ -100,6 +100,8 @@ impl Dialect {
         } else if is_about_thinking && self.thinks_by_budget && prompt.effort.is_some() {
             // A budget for thinking rules out a temperature, a forced call and a short answer.
             next.takes_effort = false;
+        } else if is_refusal && is_converse && says(&["streaming"]) && says(&["tool", "tools"]) {
+            next.streams_tools = false;
         } else if is_refusal && self.is_in_cloud && reason.contains("unknown name \"id\"") {
             next.takes_call_ids = false;
         } else if (is_about_thinking

@@ -70,6 +70,8 @@ pub(crate) struct Dialect {
     pub(crate) takes_betas: bool,
     /// False if Vertex refuses the ids of Gemini's calls.
     pub(crate) takes_call_ids: bool,
+    /// False if a model at Bedrock takes tools only in a request for a whole answer.
+    pub(crate) streams_tools: bool,
     /// True at Bedrock and Vertex, which offer less than a model's maker.
     pub(crate) is_in_cloud: bool,
 }
@@ -116,6 +118,7 @@ impl Dialect {
             takes_effort: true,
             takes_betas: true,
             takes_call_ids: true,
+            streams_tools: true,
             is_in_cloud: false,
         }
     }

@@ -1,9 +1,9 @@
-//! The answers of Bedrock's ConverseStream. Its binary frames become Anthropic's events, as which the host handles Converse.
+//! The answers of Bedrock's ConverseStream and Converse. The binary frames become Anthropic's events, as which the host handles Converse.
 
 use super::{count, list, present, text};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use manes_engine::content::json_text::repaired;
+use manes_engine::content::json_text::{protected, repaired, restored};
 use serde_json::{Value as Json, json};
 
 /// The size of a frame's lengths and their checksum.
@@ -26,9 +26,12 @@ impl BedrockStream {
     /// The events of the frames that end in this part of the body, one in each line.
     pub(crate) fn push(&mut self, bytes: &[u8]) -> String {
         self.bytes.extend_from_slice(bytes);
-        let mut lines = String::new();
+        let (mut lines, mut frames) = (String::new(), self.frames_of_document());
         while let Some((size, kind, data)) = first_frame(&self.bytes) {
             self.bytes.drain(..size);
+            frames.push((kind, data));
+        }
+        for (kind, data) in frames {
             let hidden = text(&data, "/delta/reasoningContent/redactedContent");
             if !hidden.is_empty() {
                 self.hidden
@@ -42,6 +45,53 @@ impl BedrockStream {
             lines.extend(events.map(|event| format!("{event}\n")));
         }
         lines
+    }
+
+    /// The frames that stand for an answer which was not streamed, once it is whole. No frame is so large that it begins with a brace.
+    fn frames_of_document(&mut self) -> Vec<(String, Json)> {
+        let may_be_whole =
+            self.bytes.starts_with(b"{") && self.bytes.trim_ascii_end().ends_with(b"}");
+        let document =
+            may_be_whole.then(|| serde_json::from_str::<Json>(&protected(&repaired(&self.bytes))));
+        let Some(Ok(document)) = document else {
+            return Vec::new();
+        };
+        self.bytes.clear();
+        let mut frames = Vec::new();
+        for (index, block) in list(&document, "/output/message/content")
+            .iter()
+            .enumerate()
+        {
+            let mut add = |kind: &str, field: &str, value: Json| {
+                frames.push((
+                    kind.to_owned(),
+                    json!({ "contentBlockIndex": index, field: value }),
+                ))
+            };
+            if let Some(input) = block.pointer("/toolUse/input") {
+                add("contentBlockStart", "start", block.clone());
+                add(
+                    "contentBlockDelta",
+                    "delta",
+                    json!({ "toolUse": { "input": restored(&input.to_string()) } }),
+                );
+            } else if let Some(Json::Object(thought)) =
+                block.pointer("/reasoningContent/reasoningText")
+            {
+                for (field, value) in thought {
+                    add(
+                        "contentBlockDelta",
+                        "delta",
+                        json!({ "reasoningContent": { field: value } }),
+                    );
+                }
+            } else {
+                add("contentBlockDelta", "delta", block.clone());
+            }
+            add("contentBlockStop", "delta", Json::Null);
+        }
+        frames.extend(["messageStop", "metadata"].map(|kind| (kind.to_owned(), document.clone())));
+        frames
     }
 
     fn hidden_block(&mut self) -> Option<Json> {

@@ -80,9 +80,11 @@ pub(super) fn request(prompt: &Prompt) -> Result<WireRequest, EndpointError> {
         "additionalModelRequestFields": (further != json!({})).then_some(further),
     });
     // The name may be an ARN.
+    let is_streamed = prompt.dialect.streams_tools || prompt.tools.is_empty();
     let path = format!(
-        "model/{}/converse-stream",
-        prompt.model.replace('/', "%2F").replace(':', "%3A")
+        "model/{}/converse{}",
+        prompt.model.replace('/', "%2F").replace(':', "%3A"),
+        if is_streamed { "-stream" } else { "" }
     );
     Ok(WireRequest {
         is_binary: true,

@@ -322,3 +322,25 @@ fn a_program_never_gets_broken_arguments_as_an_empty_object() {
         );
     }
 }
+
+#[test]
+fn a_model_of_bedrock_that_streams_no_tools_is_asked_for_a_whole_answer() {
+    let call = json!({ "toolUse": { "toolUseId": "t1", "name": "look", "input": { "n": 1 } } });
+    let content = json!([{ "text": "Wait." }, call]);
+    let answer = json!({
+        "output": { "message": { "role": "assistant", "content": content } },
+        "stopReason": "tool_use",
+        "usage": { "inputTokens": 9, "outputTokens": 4 },
+    });
+    let model = Mock::new(move |request| match request.line.contains("-stream") {
+        true => Reply::json(
+            400,
+            json!({ "message": "This model doesn't support tool use in streaming mode." }),
+        ),
+        false => Reply::json(200, &answer),
+    });
+    let desk = juggler(&[&model.model("default", "bedrock_api/m", "")]);
+    let got = parsed(&relay(&desk, "chat", &converse(json!({}))));
+    assert_eq!(got["output"]["message"]["content"], content, "{got}");
+    assert_eq!(got["usage"]["totalTokens"], 13);
+}
