@@ -550,6 +550,15 @@ impl Budgets {
         of_users.map(|budget| budget.period.beginning(now_ns)).min()
     }
 
+    /// True if a budget counts the calls of this model, or what they use.
+    #[must_use]
+    pub fn limit_model(&self, target: &str) -> bool {
+        let counts = |budget: &&Budget| !matches!(budget.unit, Unit::Events | Unit::Sum);
+        self.all()
+            .filter(counts)
+            .any(|budget| budget.covers(target))
+    }
+
     /// True if a budget limits the money for this model. Its price has to be known then.
     #[must_use]
     pub fn need_price(&self, target: &str) -> bool {

@@ -134,7 +134,12 @@ impl Request {
 }
 
 fn response(response: http_calls::Response) -> Json {
+    // A control character takes six bytes in JSON.
+    let is_control = |byte: u8| byte < b' ' && !byte.is_ascii_whitespace();
     let body = match String::from_utf8(response.body) {
+        Ok(text) if text.len() > 64 << 10 && text.bytes().any(is_control) => {
+            Body::Base64(BASE64_STANDARD.encode(text))
+        }
         Ok(text) => Body::Text(text),
         Err(other) => Body::Base64(BASE64_STANDARD.encode(other.as_bytes())),
     };

@@ -17,6 +17,8 @@ const EXTRAS: &str = "extras";
 const URLS: &str = "urls";
 /// The extra of a request that refers to data at the provider.
 const STORED: &str = "stored";
+/// The field with which a guest announces that it will have the calls in a streamed answer judged. No provider gets it.
+pub const JUDGED_FIELD: &str = "$judged";
 /// The fields that limit the tokens of an answer.
 pub const TOKEN_LIMITS: [&str; 3] = ["max_tokens", "max_completion_tokens", "max_output_tokens"];
 /// The fields with the conversation.
@@ -45,6 +47,7 @@ fn is_in(list: &str, word: &str) -> bool {
 pub(super) fn arguments(model: &str, betas: &str, body: &str) -> Json {
     // The provider of models refuses a body that is no object.
     let mut fields: Map<String, Json> = serde_json::from_str(body).unwrap_or_default();
+    fields.shift_remove(JUDGED_FIELD);
     let further = FurtherFormat::take(&mut fields);
     let betas = further.map_or_else(|| betas.to_owned(), |format| format.betas(&fields));
     let mut extras = BTreeSet::new();

@@ -1,12 +1,14 @@
 //! Methods, schemes and request paths, in the normal form that is compared with grants.
 //!
 //! Paths are compared by their segments. All text that a server might read as another path is
-//! therefore refused: dot segments in any encoding, encoded slashes, double encoding, a second
-//! slash at the start, a fragment. An accepted path differs from the sent path only in
-//! percent-encodings that RFC 3986 defines as equivalent.
+//! therefore refused: dot segments in any encoding, double encoding, a second slash at the start,
+//! a fragment. An accepted path differs from the sent path only in percent-encodings that RFC 3986
+//! defines as equivalent. It can have encoded slashes, so rules have to consider both readings.
 
 use super::handle::RequestPart;
 
+/// The normal form of an encoded slash. Some servers read it as data, and others as a slash.
+pub const ENCODED_SLASH: &str = "%2F";
 /// Longest path with query in bytes. Common servers accept this length. It also limits the text
 /// that is kept for a handle.
 const TARGET_BYTES_MAX: usize = 8192;
@@ -55,10 +57,11 @@ pub(crate) fn path_of(text: &str) -> RequestPart<String> {
     } else {
         decode(path)?
     };
-    if !path.starts_with('/') || path.starts_with("//") {
+    let decoded = path.replace(ENCODED_SLASH, "/");
+    if !path.starts_with('/') || decoded.starts_with("//") {
         return Err("the path does not begin with exactly one slash");
     }
-    if path.split('/').any(is_dots) {
+    if decoded.split('/').any(is_dots) {
         return Err("the path contains . or .. segments");
     }
     Ok(match query {
@@ -101,7 +104,7 @@ fn decode(path: &str) -> RequestPart<String> {
         let byte = rest.get(1..3).and_then(hex_byte).ok_or(AMBIGUOUS)?;
         rest = rest.get(3..).ok_or(AMBIGUOUS)?;
         match char::from(byte) {
-            '/' | '\\' | '\0'..='\x1f' | '\x7f' => return Err(AMBIGUOUS),
+            '\\' | '\0'..='\x1f' | '\x7f' => return Err(AMBIGUOUS),
             // These bytes never occur in UTF-8. Tolerant parsers find dots and slashes in them.
             '\u{c0}' | '\u{c1}' | '\u{f5}'..='\u{ff}' => return Err(AMBIGUOUS),
             c if is_unreserved(c) => out.push(c),
@@ -171,6 +174,7 @@ mod tests {
         same("/v1/x?next=/../y&z=%2e%2E", "/v1/x?next=/../y&z=%2e%2E");
         same("/web/http://example.com/", "/web/http://example.com/");
         same("/a/...", "/a/...");
+        same("/group%2fapp", "/group%2Fapp");
     }
 
     #[test]
@@ -181,7 +185,8 @@ mod tests {
             "http://evil.com/",
             "//evil.com/",
             "/%2F",
-            "/a%2fb",
+            "/a%2f..%2Fb",
+            "/a/..%2f",
             "/a%5cb",
             "/a\\b",
             "/..",

@@ -4,7 +4,7 @@ use super::conditions::{Conditions, UnmetCondition};
 use super::decision::Decision;
 use super::evidence::{Evidence, Spelling};
 use super::http::origin_with_scheme;
-use crate::classifier::{CallFacts, FileAccess, form_fields};
+use crate::classifier::{CallFacts, ENCODED_SLASH, FileAccess, form_fields};
 use crate::percent;
 use crate::toml::quoted;
 use serde_json::{Value as Json, json};
@@ -98,8 +98,30 @@ pub(super) fn request_arguments(facts: &CallFacts) -> Json {
     let fields = form_fields(query.as_bytes());
     // Some servers ignore the part of a segment after a semicolon.
     let decoded = |segment: &str| percent::decoded(segment).filter(|_| !segment.contains(';'));
-    let segment = numbered(only_path.split('/').skip(1).map(decoded));
-    json!({ "url": request_url(facts), "host": host, "path": only_path, "segment": segment, "query": fields })
+    let segments = |path: &str| numbered(path.split('/').skip(1).map(decoded));
+    let (mut url, mut path, mut segment) = (
+        json!(request_url(facts)),
+        json!(only_path),
+        segments(only_path),
+    );
+    // A server may read an encoded slash as a slash, so each part that this changes is a list of both readings.
+    if only_path.contains(ENCODED_SLASH) {
+        let other = only_path.replace(ENCODED_SLASH, "/");
+        url = json!([
+            url,
+            request_url(facts).map(|url| url.replacen(only_path, &other, 1))
+        ]);
+        path = json!([path, other]);
+        let mut both = segments(&other);
+        for (number, value) in both.as_object_mut().into_iter().flatten() {
+            match segment.get(number) {
+                Some(own) if own == value => {}
+                own => *value = json!([own.unwrap_or(&json!({})), value]),
+            }
+        }
+        segment = both;
+    }
+    json!({ "url": url, "host": host, "path": path, "segment": segment, "query": fields })
 }
 
 /// The arguments of a call of the memory for conditions: `access`, each `segment` of the key, and the new `value`.

@@ -4,7 +4,7 @@ use super::conditions::Approval;
 use std::collections::BTreeSet;
 
 /// The rule of denials that no grant could change.
-pub(super) const NEVER: &str = "never";
+pub const NEVER: &str = "never";
 
 /// The rule of denials because a grant is missing.
 pub(super) const MISSING: &str = "default";

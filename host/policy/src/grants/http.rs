@@ -27,7 +27,9 @@ use super::capability::OnUnknown;
 use super::conditional::ConditionalGrant;
 use super::conditions::{ConditionError, Conditions};
 use super::evidence::Spelling;
-use crate::classifier::{CallFacts, UrlHost, host_of, method_of, origin, path_of, port_of};
+use crate::classifier::{
+    CallFacts, ENCODED_SLASH, UrlHost, host_of, method_of, origin, path_of, port_of,
+};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error as _, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -203,8 +205,10 @@ impl HostPattern {
     }
 }
 
+/// An encoded slash needs a prefix that covers the whole server, or that contains this slash.
 fn is_under(path: &str, prefix: &str) -> bool {
     match path.strip_prefix(prefix) {
+        Some(rest) if prefix != "/" && rest.contains(ENCODED_SLASH) => false,
         Some(rest) => rest.is_empty() || prefix.ends_with('/') || rest.starts_with('/'),
         None => false,
     }

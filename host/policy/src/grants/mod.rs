@@ -51,7 +51,7 @@ pub use approval::{
 pub use capability::{CapabilityGrant, CapabilityGrantError, OnUnknown};
 pub use conditional::request_url;
 pub use conditions::{ConditionError, Conditions, HOME, WORKSPACE};
-pub use decision::Decision;
+pub use decision::{Decision, NEVER};
 pub use declared::Declared;
 pub use denial::{budget_value, denial_message, denial_message_in, denied_value};
 pub use directory::{DirectoryAccess, DirectoryGrant, DirectoryGrantError};

@@ -13,11 +13,11 @@ use manes_engine::recorded::ends::ending;
 use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::TOOLS;
-use manes_policy::classifier::{CallFacts, Effect};
+use manes_policy::classifier::{CallFacts, ENCODED_SLASH, Effect};
 use manes_policy::cursor::Divergence;
 use manes_policy::diff::Difference;
 use manes_policy::function::FunctionId;
-use manes_policy::grants::{Decision, EffectClaims, Grants};
+use manes_policy::grants::{Decision, EffectClaims, Grants, NEVER};
 
 /// Returns the first difference between a recorded call and the decision that follows from
 /// `grants`. Checks the first `calls` calls of the run.
@@ -92,6 +92,17 @@ fn difference(
         && envelope.is_denied()
     {
         // Version 0.2 did not provide this interface, and denied its calls.
+        return None;
+    }
+    if let CallFacts::Http { path, .. } = &asked.classification.facts
+        && path
+            .split('?')
+            .next()
+            .is_some_and(|path| path.contains(ENCODED_SLASH))
+        && envelope.is_denied()
+        && envelope.rule.as_deref() == Some(NEVER)
+    {
+        // Version 0.5 refused each such path.
         return None;
     }
     let word = |allowed| if allowed { "allowed" } else { "denied" }.to_owned();

@@ -1,7 +1,7 @@
 //! The requests that a restriction covers, and comparisons between the addresses of two rules.
 
 use super::{HostPattern, HttpGrant, is_under};
-use crate::classifier::{CallFacts, nested_fields};
+use crate::classifier::{CallFacts, ENCODED_SLASH, nested_fields};
 use crate::grants::conditional::{numbered, request_arguments};
 use crate::percent;
 use serde_json::{Value as Json, json};
@@ -143,7 +143,7 @@ pub(in crate::grants) fn readings(facts: &CallFacts) -> Option<[Json; 2]> {
         ("query".to_owned(), query.into()),
         ("body".to_owned(), body),
     ]);
-    if path.contains("//") {
+    if path.replace(ENCODED_SLASH, "/").contains("//") {
         sent.insert("segment".to_owned(), unclear());
     }
     let plain = Vec::from_iter(segments(path)).join("/");
@@ -161,8 +161,14 @@ pub(in crate::grants) fn readings(facts: &CallFacts) -> Option<[Json; 2]> {
     Some([sent.into(), tolerant.into()])
 }
 
-/// A segment may also have an ending such as `.json`.
+/// A server may read an encoded slash as a slash.
 fn may_be_under(path: &str, prefix: &str) -> bool {
+    let decoded = |path: &str| path.replace(ENCODED_SLASH, "/");
+    has_segments_of(path, prefix) || has_segments_of(&decoded(path), &decoded(prefix))
+}
+
+/// A segment may also have an ending such as `.json`.
+fn has_segments_of(path: &str, prefix: &str) -> bool {
     let mut sent = segments(path);
     segments(prefix).all(|wanted| {
         let segment = sent.next().unwrap_or_default();
