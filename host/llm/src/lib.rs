@@ -53,7 +53,7 @@ mod setup;
 mod types;
 
 pub use embedder::EmbedderFactory;
-pub use relay::apply_verdicts;
+pub use relay::{GuestFormat, Judge, JudgedReply, Next, Question, StreamMode, briefing, has_mark};
 pub use setup::ModelFactory;
 
 /// Settings for property tests that give the same cases in each run.

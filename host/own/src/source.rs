@@ -79,7 +79,7 @@ impl OwnTools {
         paused: &mut Option<OpenCall>,
     ) -> Result<Json, ToolError> {
         if call.tool == ANSWER {
-            return manes_llm::apply_verdicts(call.arguments)
+            return manes_llm::Judge::step(call.arguments, &call.guest.grants)
                 .map_err(|error| ToolError::Invalid(error.to_string()));
         }
         let arguments: Map<String, Json> = serde_json::from_str(call.arguments)

@@ -112,8 +112,14 @@ pub(super) async fn build(
             name,
             outside: false,
             parameters: None,
+            dispatched: true,
         }));
-        check_rules(&target.name, &built, &functions, &dispatched)?;
+        if !build
+            .source
+            .starts_with(target.folder.join(crate::sdk::FOLDER))
+        {
+            check_rules(&target.name, &built, &functions, &dispatched)?;
+        }
         report_unruled(&target.name, &built, &dispatched)?;
         text.extend(
             target

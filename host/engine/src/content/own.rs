@@ -19,7 +19,7 @@ pub const RESULT: &str = ":result";
 pub const CONTINUE: &str = ":continue";
 /// The step that describes an object of the process.
 pub const DESCRIBE: &str = ":describe";
-/// The step that lists the calls in a model's answer, and applies their verdicts to it. It belongs to no tool.
+/// The step that applies the rules to the calls in a model's answer. It belongs to no tool.
 pub const ANSWER: &str = ":answer";
 /// Stands between the text of a program and its [`BuiltTools`].
 pub const SEPARATOR: &str = "\0manes:own\0";
@@ -143,6 +143,9 @@ pub struct BuiltTool {
     pub outside: bool,
     /// `None` if the sources do not show them.
     pub parameters: Option<Vec<String>>,
+    /// True if the sources only mention its name, so that no function asks the host.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dispatched: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

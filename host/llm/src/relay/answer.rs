@@ -2,6 +2,7 @@
 
 use super::document::{self, Identity};
 use super::events::Events;
+use super::held::{Held, StreamMode};
 use super::{GuestFormat, Relayed, at, converse};
 use crate::types::{Reply, Stop, Turn, Usage};
 use manes_engine::content::json_text::{protected, restored};
@@ -50,7 +51,8 @@ impl<'a> RelayedAnswer<'a> {
         (id, time): (String, u64),
         pieces: Option<PieceSender>,
     ) -> Self {
-        let pieces = pieces.filter(|_| *at(&request.body, "/stream") == true);
+        let is_streamed = *at(&request.body, "/stream") == true;
+        let pieces = pieces.filter(|_| is_streamed && request.judged != Some(StreamMode::Whole));
         Self {
             request,
             identity: Identity { id, time },
@@ -167,6 +169,7 @@ impl<'a> RelayedAnswer<'a> {
         let State {
             mut document,
             mut events,
+            sent,
             ..
         } = std::mem::take(&mut *self.state());
         if let Some(document) = &mut document {
@@ -182,11 +185,15 @@ impl<'a> RelayedAnswer<'a> {
             return restored(&document.to_string()).into_owned();
         }
         let wants_usage = *at(body, "/stream_options/include_usage") == true;
+        let mut begun = (sent > 0).then(|| events.clone());
         events.add(*format, &document, true, wants_usage);
         if events.are_outdated {
-            events = Events::default();
+            (begun, events) = (None, Events::default());
             events.add(*format, &document, true, wants_usage);
         }
-        events.written
+        match self.request.judged {
+            Some(_) => Held::announce(events.written, document.into_owned(), begun),
+            None => events.written,
+        }
     }
 }

@@ -6,13 +6,15 @@ use super::document::{CHAT_TEXTS, MESSAGE, PARTS};
 use super::{GuestFormat, at, set, take, with};
 use crate::formats::{list, present, text};
 use manes_engine::content::json_text::restored;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 /// The events of one answer.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
 pub(super) struct Events {
     /// All events so far.
+    #[serde(skip)]
     pub(super) written: String,
     /// True if they have some text of the answer.
     pub(super) have_text: bool,
@@ -23,7 +25,7 @@ pub(super) struct Events {
     begun: usize,
     ended: usize,
     /// The written part of each text, by its block and its field.
-    texts: HashMap<(usize, &'static str), String>,
+    texts: BTreeMap<String, String>,
 }
 
 impl Events {
@@ -56,8 +58,11 @@ impl Events {
     }
 
     /// The part of a text in the open block that no event has yet.
-    fn new_text<'a>(&mut self, object: &'a Json, field: &'static str) -> Option<&'a str> {
-        let known = self.texts.entry((self.ended, field)).or_default();
+    fn new_text<'a>(&mut self, object: &'a Json, field: &str) -> Option<&'a str> {
+        let known = self
+            .texts
+            .entry(format!("{}/{field}", self.ended))
+            .or_default();
         let whole = object.get(field).and_then(Json::as_str).unwrap_or_default();
         let new = whole.strip_prefix(known.as_str());
         self.are_outdated |= new.is_none();

@@ -16,6 +16,8 @@
 //! | `document` | the whole answer in the guest's format |
 //! | `events` | that document as server-sent events |
 //! | `verdicts` | removes or changes calls in that document, for the rules on a program's own tools |
+//! | `judge` | applies these rules to the requests and answers of a turn |
+//! | `held` | an answer whose calls the program has not got yet |
 
 mod answer;
 mod conversation;
@@ -25,6 +27,8 @@ mod embeddings;
 mod events;
 mod fitted;
 mod gemini;
+mod held;
+mod judge;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -33,24 +37,27 @@ mod verdicts;
 pub(crate) use answer::RelayedAnswer;
 pub(crate) use embeddings::EmbeddingRequest;
 pub(crate) use fitted::fit;
-pub use verdicts::apply_verdicts;
+pub use held::{StreamMode, has_mark};
+pub use judge::{Judge, Next, Question, Reply as JudgedReply};
 
 use crate::dialect::Format;
 use crate::formats::{WireRequest, count, find, list, present, text};
 use crate::prompt::Prompt;
-use crate::types::{RelayedWork, Request};
-use manes_policy::classifier::{DEFAULT_MODEL, FurtherFormat, TOKEN_LIMITS};
+use crate::types::{Message, RelayedWork, Request};
+use manes_policy::classifier::{DEFAULT_MODEL, FurtherFormat, JUDGED_FIELD, TOKEN_LIMITS};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 use settings::Settings;
 use std::collections::BTreeSet;
 
 /// The formats in which guests send requests.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum GuestFormat {
+pub enum GuestFormat {
+    #[default]
     Chat,
     Responses,
+    #[serde(alias = "invoke")]
     Messages,
     Gemini,
     Converse,
@@ -93,6 +100,8 @@ pub(crate) struct Relayed {
     converse: Option<Json>,
     betas: String,
     settings: Settings,
+    /// Present if the calls in a streamed answer will be judged.
+    judged: Option<StreamMode>,
 }
 
 /// The parts of a request that a translation does not have.
@@ -174,6 +183,7 @@ impl RelayArguments {
 
     fn into_answer(self, mut body: Json) -> Result<Work, String> {
         let (mut losses, mut converse) = (Losses::default(), None);
+        let judged = StreamMode::deserialize(take(&mut body, &format!("/{JUDGED_FIELD}"))).ok();
         if self.format == GuestFormat::Converse {
             converse::take_settings_of_bedrock(&mut body, &mut losses)?;
             let messages = converse::as_messages(body.clone())?;
@@ -223,6 +233,7 @@ impl RelayArguments {
             converse,
             betas: self.betas,
             settings,
+            judged,
         });
         request.relayed = Some(RelayedWork {
             bytes: self.body.len().saturating_sub(request.free_picture_bytes()),
@@ -231,6 +242,21 @@ impl RelayArguments {
         });
         Ok(Work::Answer(request, Some(relayed)))
     }
+}
+
+/// The instructions and the names of the tools in a relayed request. `None` for any other value.
+#[must_use]
+pub fn briefing(request: &Json) -> Option<(String, Vec<String>)> {
+    let arguments = RelayArguments::deserialize(request).ok()?;
+    let tools = Judge::offered(&arguments.body, &["*".to_owned()]);
+    let Work::Answer(request, _) = arguments.into_work().ok()? else {
+        return None;
+    };
+    let instructions = request.messages.iter().filter_map(|message| match message {
+        Message::System(text) => Some(text.as_str()),
+        _ => None,
+    });
+    Some((Vec::from_iter(instructions).join("\n"), tools))
 }
 
 impl GuestFormat {

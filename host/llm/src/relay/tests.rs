@@ -141,7 +141,7 @@ fn a_refused_call_reaches_only_the_model_in_every_format() {
         let ask = |stream: bool, verdicts: Json| {
             let format = body["$format"].as_str().unwrap_or(format);
             let question = json!({ "format": format, "answer": answer, "stream": stream, "usage": false, "verdicts": verdicts });
-            apply_verdicts(&question.to_string()).unwrap()
+            super::verdicts::apply_verdicts(&question.to_string()).unwrap()
         };
         let found = ask(false, json!({}));
         assert_eq!(found["answer"], answer);

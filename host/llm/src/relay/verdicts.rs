@@ -1,18 +1,19 @@
 //! Applies the verdicts of rules and people to the calls in an answer, before the program sees them.
 //!
-//! This serves the tools whose code an SDK cannot wrap, because the program dispatches them by itself. The SDK asks once for the
-//! calls, has each one judged as `own/NAME`, and asks again if any was refused or changed.
+//! The [judge](super::judge) decides which calls need a verdict. The SDKs in programs of version 0.5.0 do that by themselves.
 
 use super::document::{MESSAGE, PARTS};
 use super::events::Events;
 use super::{GuestFormat, at, items, set, take, with};
 use crate::formats::text;
 use manes_engine::content::json_text::{protected, restored};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
 const OLDER_CALL: &str = "/choices/0/message/function_call";
+/// The type of a call in Responses that has a text in the place of arguments.
+const CUSTOM: &str = "custom_tool_call";
 
 #[derive(Debug, Deserialize)]
 struct Question {
@@ -29,22 +30,31 @@ struct Question {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Verdict {
+pub(super) enum Verdict {
     /// The text that the model gets as the result.
     Refusal(String),
     Arguments(Json),
 }
 
+/// A call in an answer.
+#[derive(Debug, Serialize)]
+pub(super) struct Call {
+    pub(super) place: usize,
+    pub(super) id: Option<String>,
+    pub(super) name: String,
+    pub(super) arguments: String,
+}
+
 /// Where a format has the items of an answer, and where such an item has the parts of a call.
-struct Layout {
-    items: &'static str,
+pub(super) struct Layout {
+    pub(super) items: &'static str,
     id: &'static str,
     name: &'static str,
     arguments: &'static str,
 }
 
 impl Layout {
-    fn of(format: GuestFormat, answer: &Json) -> Self {
+    pub(super) fn of(format: GuestFormat, answer: &Json) -> Self {
         let [items, id, name, arguments] = match format {
             GuestFormat::Chat if at(answer, OLDER_CALL).is_object() => {
                 [OLDER_CALL, "/id", "/name", "/arguments"]
@@ -79,21 +89,63 @@ impl Layout {
     }
 
     /// The other items with a name show the work of the provider's own tools.
-    fn is_call(&self, item: &Json) -> bool {
-        at(item, self.name).is_string()
-            && ["", "function", "function_call", "tool_use"].contains(&text(item, "/type"))
+    pub(super) fn is_call(&self, item: &Json) -> bool {
+        let kinds = ["", "function", "function_call", "tool_use", CUSTOM];
+        at(item, self.name).is_string() && kinds.contains(&text(item, "/type"))
     }
 
-    fn describe(&self, place: usize, call: &Json) -> Json {
+    pub(super) fn calls(&self, answer: &Json) -> Vec<Call> {
+        let all = items(at(answer, self.items)).iter().enumerate();
+        let calls = all.filter(|(_, item)| self.is_call(item));
+        Vec::from_iter(calls.map(|(place, call)| self.describe(place, call)))
+    }
+
+    fn describe(&self, place: usize, call: &Json) -> Call {
         let arguments = match at(call, self.arguments) {
+            _ if text(call, "/type") == CUSTOM => exact(&json!({ "input": at(call, "/input") })),
             Json::String(written) if !written.trim().is_empty() => written.clone(),
             Json::String(_) | Json::Null => "{}".to_owned(),
             given => exact(given),
         };
-        json!({ "place": place, "id": at(call, self.id), "name": at(call, self.name), "arguments": arguments })
+        Call {
+            place,
+            id: at(call, self.id).as_str().map(str::to_owned),
+            name: text(call, self.name).to_owned(),
+            arguments,
+        }
+    }
+
+    /// Changes and removes calls. Returns the messages that tell the model about the refused ones.
+    pub(super) fn apply(
+        &self,
+        format: GuestFormat,
+        answer: &mut Json,
+        verdicts: &BTreeMap<usize, Verdict>,
+    ) -> Vec<Json> {
+        let all = match answer.pointer_mut(self.items) {
+            Some(Json::Array(all)) => all.as_mut_slice(),
+            one => one.map(std::slice::from_mut).unwrap_or_default(),
+        };
+        let mut reasons = BTreeMap::new();
+        for (place, call) in all.iter_mut().enumerate() {
+            match verdicts.get(&place).filter(|_| self.is_call(call)) {
+                Some(Verdict::Refusal(reason)) => reasons.extend([(place, reason.as_str())]),
+                Some(Verdict::Arguments(arguments)) => self.change(call, arguments),
+                None => {}
+            }
+        }
+        if reasons.is_empty() {
+            return Vec::new();
+        }
+        let withheld = self.select(answer, |place| reasons.contains_key(&place));
+        *answer = self.select(answer, |place| !reasons.contains_key(&place));
+        self.messages(format, &withheld, &reasons)
     }
 
     fn change(&self, call: &mut Json, arguments: &Json) {
+        if text(call, "/type") == CUSTOM {
+            return set(call, "/input", at(arguments, "/input").clone());
+        }
         let arguments = match at(call, self.arguments) {
             Json::String(_) => exact(arguments).into(),
             _ => arguments.clone(),
@@ -172,7 +224,8 @@ impl Layout {
             }
             GuestFormat::Chat => json!({ "role": "tool", "tool_call_id": id, "content": reason }),
             GuestFormat::Responses => {
-                json!({ "type": "function_call_output", "call_id": id, "output": reason })
+                let kind = format!("{}_output", text(call, "/type"));
+                json!({ "type": kind, "call_id": id, "output": reason })
             }
             GuestFormat::Messages => {
                 json!({ "type": "tool_result", "tool_use_id": id, "content": reason })
@@ -192,18 +245,24 @@ impl Layout {
     }
 }
 
-fn exact(json: &Json) -> String {
+impl Verdict {
+    pub(super) const fn is_refusal(&self) -> bool {
+        matches!(self, Self::Refusal(_))
+    }
+}
+
+pub(super) fn exact(json: &Json) -> String {
     restored(&json.to_string()).into_owned()
 }
 
-/// Answers the step `own/:answer`, whose arguments are the JSON `question`.
+/// Answers the step `own/:answer` for a program of version 0.5.0.
 ///
 /// The result lists the model's `calls`. Its `answer` is the body for the program, or null if every call was refused, so that the
 /// model has to answer again. `refused` is the JSON of the messages that tell the model about its refused calls.
 ///
 /// # Errors
 /// The question or the answer in it is malformed.
-pub fn apply_verdicts(question: &str) -> serde_json::Result<Json> {
+pub(super) fn apply_verdicts(question: &str) -> serde_json::Result<Json> {
     let Question {
         format,
         answer,
@@ -213,30 +272,10 @@ pub fn apply_verdicts(question: &str) -> serde_json::Result<Json> {
     } = serde_json::from_str(&protected(question))?;
     let mut answer: Json = serde_json::from_str(&protected(&answer))?;
     let layout = Layout::of(format, &answer);
-    let all = match answer.pointer_mut(layout.items) {
-        Some(Json::Array(all)) => all.as_mut_slice(),
-        one => one.map(std::slice::from_mut).unwrap_or_default(),
-    };
-    let (mut calls, mut reasons) = (Vec::new(), BTreeMap::new());
-    for (place, call) in all
-        .iter_mut()
-        .enumerate()
-        .filter(|(_, item)| layout.is_call(item))
-    {
-        calls.push(layout.describe(place, call));
-        match verdicts.get(&place) {
-            Some(Verdict::Refusal(reason)) => reasons.extend([(place, reason.as_str())]),
-            Some(Verdict::Arguments(arguments)) => layout.change(call, arguments),
-            None => {}
-        }
-    }
-    let mut refused = Vec::new();
-    if !reasons.is_empty() {
-        let withheld = layout.select(&answer, |place| reasons.contains_key(&place));
-        refused = layout.messages(format, &withheld, &reasons);
-        answer = layout.select(&answer, |place| !reasons.contains_key(&place));
-    }
-    let body = (reasons.is_empty() || reasons.len() < calls.len()).then(|| {
+    let calls = layout.calls(&answer);
+    let is_left = |call: &Call| !verdicts.get(&call.place).is_some_and(Verdict::is_refusal);
+    let refused = layout.apply(format, &mut answer, &verdicts);
+    let body = (refused.is_empty() || calls.iter().any(is_left)).then(|| {
         if !stream {
             return exact(&answer);
         }
