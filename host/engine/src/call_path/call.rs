@@ -241,7 +241,7 @@ impl CallPath {
             return self.stop(stop, (imported, function), &args);
         }
         // Checked before anything is copied: typed adapters accept arguments far above the limit.
-        self.check_size("arguments", args.iter().map(Value::payload_bytes).sum())?;
+        self.check_size(&function.id, args.iter().map(Value::payload_bytes).sum())?;
         let mut copies = self.take_memory(&args)?;
         // Step 1: encode the arguments by type.
         let encoded = encode_args(&args);
@@ -262,7 +262,7 @@ impl CallPath {
         // Thousands of calls may wait for endpoints. The host bounds their memory by beginning no further attempts.
         copies.take_if(|_| self.providers.gate(&call.provider, &args).is_some());
         // Step 4: limits.
-        self.check_size("arguments", encoded.len())?;
+        self.check_size(&function.id, encoded.len())?;
         if !self.journal.is_replaying() {
             self.count(classification.effect)?;
         }
@@ -642,8 +642,9 @@ impl CallPath {
         }
     }
 
-    pub(super) fn check_size(&self, what: &str, bytes: usize) -> Result<(), AbortReason> {
-        AbortReason::check_call_size(what, bytes, self.limits.call_kib, || self.section())
+    fn check_size(&self, function: &FunctionId, bytes: usize) -> Result<(), AbortReason> {
+        let bytes = super::process::counted_bytes(function, bytes);
+        AbortReason::check_call_size("arguments", bytes, self.limits.call_kib, || self.section())
     }
 
     fn count(&mut self, effect: Effect) -> Result<(), AbortReason> {

@@ -5,7 +5,7 @@ use crate::abort::AbortReason;
 use crate::provider::process::ProgramTurn;
 use crate::recorded::prior_calls::is_effect;
 use manes_format::value::Value;
-use manes_policy::classifier::{Classification, PROCESS};
+use manes_policy::classifier::{CallFacts, Classification, PROCESS, REQUESTS};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Decision;
 
@@ -14,6 +14,14 @@ fn binds(function: &FunctionId, (call, decision): (&Classification, &Decision)) 
     let is_binding =
         is_effect(function, call.effect, &call.facts) || decision.approvers().is_some();
     is_binding && decision.is_allowed() && function.unversioned() != PROCESS
+}
+
+/// The part of a call's size that counts towards `call_kib`. A native program's bodies pass as JSON, which can double their size.
+pub(super) fn counted_bytes(function: &FunctionId, bytes: usize) -> usize {
+    match function.unversioned() {
+        PROCESS => bytes / 2,
+        _ => bytes,
+    }
 }
 
 impl CallPath {
@@ -50,13 +58,20 @@ impl CallPath {
         }
     }
 
-    /// A resumed driver makes an approved write at once. The program has to show first that it still asks for that write.
+    /// A resumed driver makes an approved write at once. The program has to show first that it still asks for that write. Any
+    /// other request waits too, because only the program knows the credentials behind its stand-ins.
     pub(super) async fn await_program(
         &mut self,
         function: &FunctionId,
         decided: (&Classification, &Decision),
     ) -> Result<(), AbortReason> {
-        match self.program.as_mut().filter(|_| binds(function, decided)) {
+        let is_request =
+            function.unversioned() == REQUESTS && matches!(decided.0.facts, CallFacts::Http { .. });
+        match self
+            .program
+            .as_mut()
+            .filter(|_| is_request || binds(function, decided))
+        {
             Some(program) => {
                 self.absence
                     .wait_for_process(&self.journal, program.catch_up())

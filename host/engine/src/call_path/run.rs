@@ -406,6 +406,7 @@ impl AnnouncedCall<'_> {
             .and_then(|mut outcome| {
                 explain_change(approval.as_ref(), &facts, &mut outcome);
                 let bytes = outcome.as_ref().map_or(0, |value| value.to_bytes().len());
+                let bytes = super::process::counted_bytes(&call.function, bytes);
                 AbortReason::check_call_size("outcome", bytes, kib, || scope.section(attempt))
                     .map(|()| outcome)
             });

@@ -2,6 +2,7 @@
 
 pub mod attached;
 pub mod event;
+pub mod header;
 pub mod http;
 pub mod inquiry;
 pub mod json_text;

@@ -20,6 +20,8 @@ pub struct BuiltProgram {
     pub needs: Vec<String>,
     pub interpreter: String,
     pub forks: bool,
+    /// False in a program of version 0.5.0, whose records have the credentials of its logins.
+    pub hides_logins: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -38,10 +40,19 @@ pub enum JsonBytes {
     Base64(String),
 }
 
+/// True for a long text with control characters, each of which takes six bytes in JSON.
+fn is_like_binary(text: &str) -> bool {
+    text.len() > 64 << 10
+        && text
+            .bytes()
+            .any(|byte| byte < b' ' && !byte.is_ascii_whitespace())
+}
+
 impl From<Vec<u8>> for JsonBytes {
     fn from(bytes: Vec<u8>) -> Self {
         match String::from_utf8(bytes) {
-            Ok(text) => Self::Text(text),
+            Ok(text) if !is_like_binary(&text) => Self::Text(text),
+            Ok(text) => Self::Base64(BASE64_STANDARD.encode(text)),
             Err(other) => Self::Base64(BASE64_STANDARD.encode(other.as_bytes())),
         }
     }

@@ -125,6 +125,8 @@ pub struct AttemptContext {
     pub effects: EffectCounter,
     /// The calls that run beside the guests.
     pub background: Background,
+    pub heard: super::LastHeard,
+    pub logins: super::logins::Logins,
 }
 
 impl CallScope {

@@ -15,6 +15,8 @@ mod budgets;
 mod buffer;
 mod call;
 mod fork;
+mod heard;
+pub mod logins;
 mod memory;
 mod observer;
 mod pace;
@@ -30,6 +32,7 @@ pub use call::{
     AttemptContext, CallEnd, CallRecord, EffectCounter, ForkedCalls, JournalAnswer, RecordedPrefix,
     RootEvent, SharedState, StartedMark, UNDO,
 };
+pub use heard::LastHeard;
 pub use memory::{MemoryChange, MemoryChanges, Merge};
 pub use observer::{CallObserver, ObservedCall};
 pub use stop::Stop;

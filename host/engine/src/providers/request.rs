@@ -2,6 +2,8 @@
 
 use super::dial::Dialler;
 use crate::abort::AbortReason;
+use crate::content::{header, native};
+use crate::journal::logins::{RequestTexts, Seal};
 use crate::limits::HTTP_FIELDS_BYTES_MAX;
 use crate::provider::secrets::UserTokens;
 use crate::provider::user_secret::NoCredential;
@@ -15,6 +17,7 @@ use http_body_util::{BodyExt as _, Full};
 use manes_format::value::Value;
 use manes_policy::classifier::url_parts;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use wasmtime_wasi_http::{DEFAULT_FORBIDDEN_HEADERS, Error, RequestOptions, WasiBody};
 
 /// An answer takes its part of the quota for copies in steps of this size.
@@ -72,7 +75,7 @@ fn request(value: &Value) -> Result<http::Request<WasiBody>, String> {
         } else if DEFAULT_FORBIDDEN_HEADERS.iter().any(is_name) {
             return Err(format!("only the host sets the header {name}"));
         } else if !is_name(&CONTENT_LENGTH) {
-            request = request.header(name, value);
+            request = request.header(name, header::bytes(value));
         }
     }
     if !body.is_empty() || ["POST", "PUT", "PATCH"].contains(&text("method")) {
@@ -82,6 +85,43 @@ fn request(value: &Value) -> Result<http::Request<WasiBody>, String> {
     request
         .body(body.boxed_unsync())
         .map_err(|error| error.to_string())
+}
+
+/// Lets `work` change the texts of a value of the type `request`. A binary body counts as empty.
+fn with_texts<T>(request: &mut Value, work: impl FnOnce(RequestTexts<'_>) -> T) -> Option<T> {
+    let Value::Record(fields) = request else {
+        return None;
+    };
+    let [
+        _,
+        (_, Value::String(url)),
+        (_, Value::List(headers)),
+        (_, Value::Bytes(bytes)),
+    ] = fields.as_mut_slice()
+    else {
+        return None;
+    };
+    let authorizations = headers.iter_mut().filter_map(|header| match header {
+        Value::Tuple(pair) => match pair.as_mut_slice() {
+            [Value::String(name), Value::String(value)]
+                if name.eq_ignore_ascii_case("authorization") =>
+            {
+                Some(value)
+            }
+            _ => None,
+        },
+        _ => None,
+    });
+    let mut body = std::str::from_utf8(bytes).unwrap_or_default().to_owned();
+    let done = work(RequestTexts {
+        url,
+        authorizations: authorizations.collect(),
+        body: &mut body,
+    });
+    if !body.is_empty() {
+        *bytes = body.into_bytes();
+    }
+    Some(done)
 }
 
 /// True if the server cannot have received the request.
@@ -123,6 +163,19 @@ impl Requests {
         {
             return recorded.map_err(ProviderFailure::Ended);
         }
+        let seal = match call
+            .args
+            .first()
+            .map(|recorded| self.with_logins(recorded, &mut request))
+        {
+            Some(Err(why)) => {
+                return Ok(Some(error(
+                    "invalid",
+                    format!("the request is invalid: {why}"),
+                )));
+            }
+            seal => seal.and_then(Result::ok).flatten(),
+        };
         let is_safe = request.method().is_safe();
         let dialler = Dialler::new(&self.0, call.key);
         let fetched = match dialler.fetch(&request) {
@@ -152,14 +205,26 @@ impl Requests {
             .descriptors
             .wait_for_one(&dialler.agent)
             .await;
-        let failure = match dialler
-            .send(request, RequestOptions::default(), (connection, secrets))
-            .await
-        {
-            Ok((response, _connection)) => match self.read(response).await {
-                Ok(read) => return read.map(Some).map_err(ProviderFailure::Ended),
-                Err(failure) => failure,
-            },
+        // The client of a native program has its own time limit, and the attempt has its deadline.
+        let is_native = self.0.environment.config.contains_key(native::SETTING);
+        let options = RequestOptions {
+            first_byte_timeout: is_native.then_some(Duration::MAX),
+            ..RequestOptions::default()
+        };
+        let url = call
+            .args
+            .first()
+            .and_then(|request| request.field("url")?.as_str());
+        let url = url.unwrap_or_default();
+        let failure = match dialler.send(request, options, (connection, secrets)).await {
+            Ok((response, _connection)) => {
+                let read = self.read(url, response, seal).await;
+                self.0.journal.subject().heard.forget(url);
+                match read {
+                    Ok(read) => return read.map(Some).map_err(ProviderFailure::Ended),
+                    Err(failure) => failure,
+                }
+            }
             Err(failure) => failure,
         };
         let why = format!("the server did not answer: {failure}");
@@ -170,15 +235,51 @@ impl Requests {
         }
     }
 
+    /// Replaces `leaving` if the recorded request has stand-ins for credentials. Warns of a login that the record shows.
+    fn with_logins(
+        &self,
+        recorded: &Value,
+        leaving: &mut http::Request<WasiBody>,
+    ) -> Result<Option<Seal>, String> {
+        let logins = &self.0.journal.subject().logins;
+        let mut real = recorded.clone();
+        let looked = with_texts(&mut real, |mut texts| {
+            (
+                texts.is_grant(),
+                texts.has_plain_credential(),
+                logins.reveal(texts),
+            )
+        });
+        let Some((is_grant, is_plain, seal)) = looked else {
+            return Ok(None);
+        };
+        let seal = seal?;
+        if is_grant && (is_plain || seal.is_none()) {
+            let (agent, server) = (
+                &self.0.journal.subject().agent,
+                leaving.uri().host().unwrap_or_default(),
+            );
+            tracing::warn!(target: "manes::manifest", "the ledger records credentials of the login of {agent} at {server}; see \"A program's own logins\" in docs/secrets.md");
+        }
+        if seal.is_some() {
+            *leaving = request(&real)?;
+        }
+        Ok(seal)
+    }
+
     /// Reads the whole answer. The inner error is a limit that it exceeds.
     async fn read(
         &self,
+        url: &str,
         response: http::Response<WasiBody>,
+        seal: Option<Seal>,
     ) -> Result<Result<Value, AbortReason>, Error> {
         let attempt = self.0.journal.subject();
         let (head, mut parts) = response.into_parts();
         let (mut body, mut shares) = (Vec::new(), Vec::new());
+        attempt.heard.note(url);
         while let Some(part) = parts.frame().await {
+            attempt.heard.note(url);
             body.extend_from_slice(&part?.into_data().unwrap_or_default());
             let mut checked = attempt.check_outcome_size(body.len());
             while checked.is_ok() && shares.len() < body.len() / QUOTA_STEP_BYTES {
@@ -194,8 +295,13 @@ impl Requests {
                 return Ok(Err(limit));
             }
         }
+        if let (Some(seal), Ok(text)) = (seal, std::str::from_utf8(&body)) {
+            let mut text = text.to_owned();
+            seal.close(&mut text);
+            body = text.into_bytes();
+        }
         let header = |(name, value): (&http::HeaderName, &http::HeaderValue)| {
-            let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
+            let value = header::text(value.as_bytes());
             Value::Tuple(vec![Value::String(name.to_string()), Value::String(value)])
         };
         let headers = head

@@ -3,6 +3,8 @@
 //! the cost of a call. The call path, the values and the limits are the same. Signatures without an
 //! adapter use `Val`.
 
+mod request;
+
 use super::convert::HandlePassing;
 use manes_format::value::{FunctionType, Handle, Shape, Value};
 use wasmtime::component::{ComponentNamedList, ComponentType, Lift, Lower, ResourceAny};
@@ -133,6 +135,8 @@ adapters! {
     // input-stream read, output-stream write: files and HTTP bodies
     (ResourceAny, u64) => (StreamResult<Vec<u8>>,),
     (ResourceAny, Vec<u8>) => (StreamResult<()>,),
+    // a started HTTP request
+    (request::Request,) => (u64,),
     // random bytes
     (u64,) => (Vec<u8>,),
     // capabilities: text or bytes as arguments and result, with or without an error message

@@ -51,6 +51,19 @@ fn values(shape: &Shape) -> Vec<Value> {
             ok.chain(some(err).into_iter().map(|value| Value::Result(Err(value))))
                 .collect()
         }
+        Shape::List(item) => vec![Value::List(vec![]), Value::List(values(item))],
+        Shape::Tuple(items) => {
+            let nth = |n: usize| items.iter().map(move |item| values(item).swap_remove(n));
+            Vec::from_iter((0..2).map(|n| Value::Tuple(nth(n).collect())))
+        }
+        Shape::Record(fields) => {
+            let nth = |n: usize| {
+                fields
+                    .iter()
+                    .map(move |(name, field)| (name.clone(), values(field).swap_remove(n)))
+            };
+            Vec::from_iter((0..2).map(|n| Value::Record(nth(n).collect())))
+        }
         other => panic!("no adapter has {other}"),
     }
 }
