@@ -209,6 +209,7 @@ impl Manifest {
             let memory = key("limits").and_then(|limits| limits.get("memory_mib"));
             agent.memory_is_default = memory.is_none();
             let at = |invalid: Invalid| invalid.within("agent", name);
+            agent.add_command().map_err(at)?;
             if agent.serve {
                 agent.add_server(key("attempts").is_some()).map_err(at)?;
             }

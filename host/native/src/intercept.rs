@@ -2,46 +2,62 @@
 //! from here.
 
 use crate::authority::Authority;
-use crate::news::{HTTP, News, Reply, Reporter};
+use crate::models::{Destination, ModelExchange, error_response};
+use crate::news::{HTTP, News, Reporter};
+use crate::route::Route;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, HOST, UPGRADE};
 use http::{Method, Request, Response, StatusCode};
+use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
+use manes_engine::content::header;
 use manes_engine::content::native::JsonBytes;
+use manes_llm::Judge;
+use manes_policy::classifier::{request_facts, url_parts};
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::sync::oneshot;
 use tokio_rustls::LazyConfigAcceptor;
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+pub(crate) type Failure = Box<dyn std::error::Error + Send + Sync>;
+pub(crate) type Body = UnsyncBoxBody<Bytes, Failure>;
 
 const TLS_HANDSHAKE: u8 = 22;
+/// What a binding puts into the variables for the keys of providers.
+const PLACEHOLDER: &str = "held-by-the-host";
 /// These headers concern one connection. The host also could not search a compressed answer for secrets.
 const OF_THE_HOST: &str = "accept-encoding connection content-length expect host http2-settings keep-alive proxy-authorization \
     proxy-connection te transfer-encoding upgrade";
 
 #[derive(Deserialize)]
-struct Answer {
-    result: Result<Served, Refusal>,
+pub(crate) struct Answer {
+    pub(crate) result: Result<Served, Refusal>,
 }
 
 #[derive(Deserialize)]
-struct Served {
-    status: u16,
+pub(crate) struct Served {
+    pub(crate) status: u16,
     headers: Vec<(String, String)>,
     body: JsonBytes,
 }
 
 #[derive(Deserialize)]
-enum Refusal {
+pub(crate) enum Refusal {
     Denied(String),
     Invalid(String),
     Unavailable(String),
+}
+
+/// A request without its body.
+pub(crate) struct Outgoing {
+    pub(crate) method: Method,
+    url: String,
+    headers: Vec<(String, String)>,
 }
 
 #[derive(Clone)]
@@ -49,6 +65,7 @@ pub(crate) struct Interceptor {
     pub(crate) authority: Arc<Authority>,
     pub(crate) reporter: Reporter,
     pub(crate) body_bytes_max: usize,
+    pub(crate) has_warned_of_budget: Arc<AtomicBool>,
 }
 
 impl Interceptor {
@@ -107,7 +124,7 @@ impl Interceptor {
         &self,
         scheme: &str,
         request: Request<Incoming>,
-    ) -> Result<Response<Full<Bytes>>, Failure> {
+    ) -> Result<Response<Body>, Failure> {
         let (head, body) = request.into_parts();
         let host = head.headers.get(HOST).ok_or("it names no host")?.to_str()?;
         if head.headers.get(UPGRADE).is_some_and(|to| to != "h2c") {
@@ -121,33 +138,136 @@ impl Interceptor {
             .headers
             .iter()
             .filter(|(name, _)| OF_THE_HOST.split(' ').all(|own| *name != own));
-        let headers = Vec::from_iter(
-            headers.map(|(name, value)| (name.as_str(), String::from_utf8_lossy(value.as_bytes()))),
-        );
+        let headers =
+            headers.map(|(name, value)| (name.to_string(), header::text(value.as_bytes())));
+        let outgoing = Outgoing {
+            headers: headers.collect(),
+            method: head.method,
+            url,
+        };
         let body = Limited::new(body, self.body_bytes_max).collect().await;
         let body =
             body.map_err(|_| "its body is cut off, or larger than `call_kib` in `limits`")?;
-        let body = JsonBytes::from(Vec::from(body.to_bytes()));
-        let args = json!([{ "method": head.method.as_str(), "url": url, "headers": headers, "body": body }]);
+        self.pass_on(outgoing, Vec::from(body.to_bytes())).await
+    }
 
-        let (reply, answer) = oneshot::channel();
-        self.reporter
-            .request(HTTP, args, Reply::Intercepted(reply))
-            .await;
-        let (status, why) = match serde_json::from_str::<Answer>(&answer.await?)?.result {
-            Ok(served) => return served.response(&head.method),
+    async fn pass_on(&self, outgoing: Outgoing, body: Vec<u8>) -> Result<Response<Body>, Failure> {
+        let (reporter, rules) = (self.reporter.clone(), &self.reporter.rules);
+        let text = std::str::from_utf8(&body).unwrap_or_default();
+        let route = Route::find(&outgoing.url, &body).filter(|_| outgoing.method == Method::POST);
+        if let Some(route) = route {
+            let model = route.model(&rules.models).cloned();
+            let is_granted = self.is_granted(&outgoing);
+            if let Some(name) = model
+                .clone()
+                .filter(|_| !is_granted && !rules.grants.models.is_empty())
+            {
+                let betas = outgoing
+                    .headers
+                    .iter()
+                    .filter(|(name, _)| name == "anthropic-beta");
+                let betas = Vec::from_iter(betas.map(|(_, value)| value.as_str())).join(",");
+                return ModelExchange::new(reporter, route, Destination::Model { name, betas })
+                    .respond()
+                    .await;
+            }
+            if is_granted && rules.grants.budgets.limit_model(&model.unwrap_or_default()) {
+                self.warn_of_budget(&outgoing.url).await;
+            }
+            if route.is_of_interface() && rules.notice(text) {
+                return ModelExchange::new(reporter, route, Destination::Server(outgoing))
+                    .respond()
+                    .await;
+            }
+        }
+        if !rules.unguarded.is_empty()
+            && let Some(why) = Judge::objection(&outgoing.url, text, &rules.unguarded)
+        {
+            rules.notice(text);
+            reporter.warn(why.clone()).await;
+            return error_response("Denied", &why);
+        }
+        outgoing
+            .send(&reporter, body)
+            .await?
+            .response(&outgoing.method)
+    }
+
+    /// True if an `http` grant covers a request, and its server can do without the host's key.
+    fn is_granted(
+        &self,
+        Outgoing {
+            method,
+            url,
+            headers,
+        }: &Outgoing,
+    ) -> bool {
+        url_parts(url).is_some_and(|(scheme, authority, path)| {
+            let facts = request_facts(method.as_str(), Some(scheme), Some(authority), Some(path));
+            let lacks_key =
+                scheme == "https" && headers.iter().any(|(_, value)| value.contains(PLACEHOLDER));
+            !lacks_key
+                && self
+                    .reporter
+                    .rules
+                    .grants
+                    .http
+                    .iter()
+                    .any(|grant| grant.matches(&facts))
+        })
+    }
+
+    async fn warn_of_budget(&self, url: &str) {
+        if !self.has_warned_of_budget.swap(true, Ordering::Relaxed) {
+            let url = url.split('?').next().unwrap_or(url);
+            let text = format!(
+                "no budget counts the requests of a subprocess to the model at {url}, because an `http` grant covers them; \
+                 remove that grant, and grant the model in `models` instead"
+            );
+            self.reporter.warn(text).await;
+        }
+    }
+}
+
+pub(crate) fn whole(content: impl Into<Bytes>) -> Body {
+    Full::new(content.into())
+        .map_err(Failure::from)
+        .boxed_unsync()
+}
+
+impl Outgoing {
+    pub(crate) async fn send(&self, reporter: &Reporter, body: Vec<u8>) -> Result<Answer, Failure> {
+        let Self {
+            method,
+            url,
+            headers,
+        } = self;
+        let args = json!([{ "method": method.as_str(), "url": url, "headers": headers, "body": JsonBytes::from(body) }]);
+        let line = reporter.start(HTTP, args).await.recv().await;
+        Ok(serde_json::from_str(&line.ok_or("the turn has ended")?)?)
+    }
+}
+
+impl Answer {
+    pub(crate) fn response(self, method: &Method) -> Result<Response<Body>, Failure> {
+        let (status, why) = match self.result {
+            Ok(served) => return served.response(method),
             Err(Refusal::Denied(why)) => (StatusCode::FORBIDDEN, why),
             Err(Refusal::Invalid(why)) => (StatusCode::BAD_REQUEST, why),
             Err(Refusal::Unavailable(why)) => (StatusCode::BAD_GATEWAY, why),
         };
         Ok(Response::builder()
             .status(status)
-            .body(format!("Manes: {why}\n").into())?)
+            .body(whole(format!("Manes: {why}\n")))?)
     }
 }
 
 impl Served {
-    fn response(self, method: &Method) -> Result<Response<Full<Bytes>>, Failure> {
+    pub(crate) fn text(self) -> Result<String, Failure> {
+        Ok(String::from_utf8(self.body.decode().unwrap_or_default())?)
+    }
+
+    fn response(self, method: &Method) -> Result<Response<Body>, Failure> {
         // The body is shorter or longer than announced if the host has removed a secret from it.
         let headers = self
             .headers
@@ -155,8 +275,8 @@ impl Served {
             .filter(|(name, _)| method == Method::HEAD || CONTENT_LENGTH != **name);
         let response = headers.fold(
             Response::builder().status(self.status),
-            |response, (name, value)| response.header(name, value),
+            |response, (name, value)| response.header(name, header::bytes(&value)),
         );
-        Ok(response.body(self.body.decode().unwrap_or_default().into())?)
+        Ok(response.body(whole(self.body.decode().unwrap_or_default()))?)
     }
 }

@@ -1,18 +1,23 @@
 //! What the processes of a turn tell the host.
 
+use crate::judging::OwnRules;
 use crate::transcript::{END, Message};
 use manes_engine::abort::AbortReason;
 use manes_engine::content::native::JsonBytes;
 use manes_engine::content::own;
+use manes_engine::journal::LastHeard;
+use manes_engine::journal::logins::{Logins, RequestTexts};
 use manes_manifest::SecretValue;
 use manes_process::conceal;
-use serde::Deserialize as _;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
-use tokio::sync::{mpsc, oneshot};
+use std::sync::Arc;
+use tokio::sync::mpsc;
 
 pub(crate) const HTTP: &str = "http.send";
+pub(crate) const TOOL: &str = "tools.call";
 /// These requests would do something else if the host changed their text.
-const ACTING: [&str; 4] = [HTTP, "schedules.set", "tasks.start", "tools.call"];
+const ACTING: [&str; 4] = [HTTP, "schedules.set", "tasks.start", TOOL];
 
 #[derive(Debug)]
 pub(crate) enum News {
@@ -26,19 +31,33 @@ pub(crate) enum News {
     Sealed(String),
 }
 
+/// The argument of [`HTTP`].
+#[derive(Serialize, Deserialize)]
+struct HttpRequest {
+    method: String,
+    url: String,
+    headers: Vec<(String, String)>,
+    body: JsonBytes,
+}
+
 /// The way back to the sender of a request.
 #[derive(Debug)]
 pub(crate) enum Reply {
     /// The binding waits for a line with this id.
     Line(u64),
     /// A client waits on a connection.
-    Intercepted(oneshot::Sender<String>),
+    Intercepted(mpsc::UnboundedSender<String>),
 }
 
 /// Passes on news without the program's credentials.
 #[derive(Clone)]
 pub(crate) struct Reporter {
     pub(crate) news: mpsc::Sender<News>,
+    /// The lines for the binding.
+    pub(crate) lines: mpsc::UnboundedSender<String>,
+    pub(crate) rules: Arc<OwnRules>,
+    pub(crate) heard: LastHeard,
+    pub(crate) logins: Option<Logins>,
     pub(crate) secrets: Vec<SecretValue>,
     /// The header of the agent's section, for advice.
     pub(crate) section: String,
@@ -55,11 +74,15 @@ impl Reporter {
 
     pub(crate) async fn note(&self, kind: &str, mut json: Json) {
         conceal(&mut json, &self.secrets);
-        self.send(News::Note(Message::new(kind, &json))).await;
+        let message = Message::new(kind, &json);
+        self.check_logins(&message).await;
+        self.send(News::Note(message)).await;
     }
 
     pub(crate) async fn warn(&self, text: String) {
-        self.note("log", json!(["Warn", text, []])).await;
+        let mut json = json!(["Warn", text, []]);
+        conceal(&mut json, &self.secrets);
+        self.send(News::Note(Message::new("log", &json))).await;
     }
 
     pub(crate) async fn request(&self, function: &str, mut args: Json, reply: Reply) {
@@ -80,8 +103,56 @@ impl Reporter {
             ))
             .await;
         }
-        self.send(News::Request(Message::new(function, &args), reply))
+        if function == HTTP {
+            self.prepare_http(&mut args);
+        }
+        let message = Message::new(function, &args);
+        self.check_logins(&message).await;
+        self.send(News::Request(message, reply)).await;
+    }
+
+    /// Hides the credentials of logins, and chooses the shorter encoding of the body.
+    fn prepare_http(&self, args: &mut Json) -> Option<()> {
+        let mut request = HttpRequest::deserialize(args.get(0)?).ok()?;
+        let authorizations = request
+            .headers
+            .iter_mut()
+            .filter(|(name, _)| name.eq_ignore_ascii_case("authorization"));
+        let mut binary = String::new();
+        let texts = RequestTexts {
+            url: &mut request.url,
+            authorizations: authorizations.map(|(_, value)| value).collect(),
+            body: match &mut request.body {
+                JsonBytes::Text(text) => text,
+                JsonBytes::Base64(_) => &mut binary,
+            },
+        };
+        self.logins.as_ref()?.hide(texts);
+        request.body = request.body.decode()?.into();
+        *args = json!([request]);
+        Some(())
+    }
+
+    async fn check_logins(&self, Message { kind, json }: &Message) {
+        if self
+            .logins
+            .as_ref()
+            .is_some_and(|logins| logins.are_in(json))
+        {
+            self.warn(format!("the ledger records a credential of the program's login, because its `{kind}` contains one")).await;
+        }
+    }
+
+    /// Makes a request for an intercepted client. Dropping the answers gives it up.
+    pub(crate) async fn start(
+        &self,
+        function: &str,
+        args: Json,
+    ) -> mpsc::UnboundedReceiver<String> {
+        let (reply, answers) = mpsc::unbounded_channel();
+        self.request(function, args, Reply::Intercepted(reply))
             .await;
+        answers
     }
 
     /// Also looks into a binary body and a login, which are in Base64.
@@ -113,8 +184,23 @@ impl Reporter {
     pub(crate) async fn line(&self, line: &[u8]) -> Option<()> {
         let mut fields: Map<String, Json> = serde_json::from_slice(line).ok()?;
         if let Some(Json::String(function)) = fields.remove("call") {
-            let reply = Reply::Line(fields.get("id")?.as_u64()?);
-            self.request(&function, fields.remove("args")?, reply).await;
+            let (id, args) = (fields.get("id")?.as_u64()?, fields.remove("args")?);
+            let at_once = match function.as_str() {
+                TOOL => self.rules.step(&args),
+                "http.silence" => Some(json!(
+                    self.heard
+                        .silence(args.get(0)?.as_str()?)
+                        .map(|time| time.as_secs_f64())
+                )),
+                _ => None,
+            };
+            match at_once {
+                Some(result) => drop(
+                    self.lines
+                        .send(format!("{}\n", json!({ "id": id, "result": result }))),
+                ),
+                None => self.request(&function, args, Reply::Line(id)).await,
+            }
             return Some(());
         }
         let (kind, json) = fields.into_iter().next()?;

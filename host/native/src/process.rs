@@ -1,10 +1,13 @@
 //! The running processes of one turn: their lines, their output, their connections and their limits.
 
 use crate::intercept::Interceptor;
+use crate::judging::OwnRules;
 use crate::news::{News, Reply, Reporter};
 use crate::site::Site;
 use crate::transcript::Answer;
 use manes_engine::abort::AbortReason;
+use manes_engine::journal::LastHeard;
+use manes_engine::journal::logins::Logins;
 use manes_engine::limits::Limits;
 use manes_engine::scheduling::capacity::{Capacity, ProcessMemory};
 use manes_manifest::SecretValue;
@@ -43,6 +46,9 @@ pub(crate) struct Start {
     pub(crate) key: String,
     pub(crate) first_line: String,
     pub(crate) secrets: Vec<SecretValue>,
+    pub(crate) rules: OwnRules,
+    pub(crate) heard: LastHeard,
+    pub(crate) logins: Option<Logins>,
     /// The header of the agent's section, for advice.
     pub(crate) section: String,
     pub(crate) is_sealed: bool,
@@ -56,6 +62,7 @@ pub(crate) struct Process {
     /// Who waits for each request, by its number in the record.
     replies: HashMap<u64, Reply>,
     lines: mpsc::UnboundedSender<String>,
+    logins: Logins,
     watch: Arc<Mutex<Option<Watch>>>,
     _tasks: JoinSet<()>,
 }
@@ -80,14 +87,20 @@ impl Process {
         let cell = cell.map_err(|_| "its libraries have not loaded in five minutes")??;
 
         let (sender, news) = mpsc::channel(16);
+        let (lines, unsent) = mpsc::unbounded_channel();
         let reporter = Reporter {
             news: sender,
+            lines: lines.clone(),
+            rules: Arc::new(start.rules),
+            heard: start.heard,
+            logins: start.logins.clone(),
             secrets: start.secrets,
             section: start.section,
         };
         let interceptor = Interceptor {
             authority: site.authority.clone(),
             reporter: reporter.clone(),
+            has_warned_of_budget: Arc::default(),
             body_bytes_max: usize::try_from(start.limits.call_kib << 10).unwrap_or(usize::MAX),
         };
         let now = Instant::now();
@@ -101,7 +114,6 @@ impl Process {
             busy_at: now,
         })));
         let (requests, answers) = cell.channel.into_split();
-        let (lines, unsent) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
         tasks.spawn(write_lines(answers, unsent));
         tasks.spawn(read_lines(requests, reporter.clone()));
@@ -116,6 +128,7 @@ impl Process {
             news,
             replies: HashMap::new(),
             lines,
+            logins: start.logins.unwrap_or_default(),
             watch,
             _tasks: tasks,
         };
@@ -136,11 +149,19 @@ impl Process {
             .for_each(|watch| watch.starting = None);
     }
 
-    pub(crate) fn answer(&mut self, Answer { id: number, fields }: &Answer) {
-        if let Some(Reply::Line(id)) = self.replies.get(number) {
-            self.write(fields.replacen('{', &format!("{{\"id\":{id},"), 1));
-        } else if let Some(Reply::Intercepted(client)) = self.replies.remove(number) {
-            let _may_have_left = client.send(fields.clone());
+    pub(crate) fn answer(&mut self, answer: &Answer) {
+        let (number, fields) = (&answer.id, self.logins.unseal(&answer.fields));
+        match self.replies.get(number) {
+            Some(Reply::Line(id)) => {
+                self.write(fields.replacen('{', &format!("{{\"id\":{id},"), 1))
+            }
+            Some(Reply::Intercepted(client)) => {
+                let _may_have_left = client.send(fields);
+                if answer.is_result() {
+                    self.forget(*number);
+                }
+            }
+            None => {}
         }
     }
 

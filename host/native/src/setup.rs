@@ -1,12 +1,14 @@
 //! What a manifest and this machine allow the native program of one agent.
 
 use manes_engine::content::native::BuiltProgram;
+use manes_engine::content::own::BuiltTools;
 use manes_engine::provider::renewable::Renewable;
 use manes_manifest::{Manifest, NativeSection, SecretValue, VariableValue, native_name};
 use manes_policy::grants::{DirectoryAccess, Grants};
 use manes_process::{Layout, Method, OwnFolders};
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Only a turn with these values draws the same hashes, and writes the same text, on every machine.
 const FIXED: [(&str, &str); 3] = [("LANG", "C.UTF-8"), ("PYTHONHASHSEED", "0"), ("TZ", "UTC")];
@@ -34,6 +36,7 @@ pub struct Setup {
     pub(crate) purpose: Purpose,
     pub(crate) method: Method,
     pub(crate) variables: Renewable<Variables>,
+    pub(crate) tools: Arc<BuiltTools>,
     own: OwnFolders,
     granted: Vec<manes_policy::grants::DirectoryGrant>,
 }
@@ -80,7 +83,15 @@ impl Setup {
             section,
             purpose,
             variables,
+            tools: Arc::default(),
         })
+    }
+
+    /// Adds what the build knows about the program's own tools.
+    #[must_use]
+    pub fn with_tools(self, tools: Option<Arc<BuiltTools>>) -> Self {
+        let tools = tools.unwrap_or_default();
+        Self { tools, ..self }
     }
 
     /// Checks that this machine can run a program, without starting it.
@@ -115,6 +126,29 @@ impl Setup {
         lack.filter(|_| self.purpose.is_sealed())
     }
 
+    /// The installed program that `command` names, and the Node.js that its package may need. The project's own files are in the copy.
+    fn programs_of_command(&self) -> Vec<PathBuf> {
+        let project = &self.own.project;
+        let find = |name: &str| {
+            manes_process::executable(name, project)
+                .map(|file| file.components().collect::<PathBuf>())
+        };
+        let is_package = |file: &PathBuf| file.iter().any(|step| step == "node_modules");
+        let program = self
+            .section
+            .command
+            .first()
+            .and_then(|name| find(&format!("node_modules/.bin/{name}")).or_else(|| find(name)));
+        let program = program.filter(|file| is_package(file) || !file.starts_with(project));
+        let needs_node = program
+            .as_ref()
+            .is_some_and(|file| file.canonicalize().is_ok_and(|real| is_package(&real)));
+        program
+            .into_iter()
+            .chain(find("node").filter(|_| needs_node))
+            .collect()
+    }
+
     /// The layout of a program's cells, still without its own files.
     pub(crate) fn layout(
         &self,
@@ -130,9 +164,19 @@ impl Setup {
         )?;
         let command = [program.display().to_string()];
         readable.extend(manes_process::environment(&program, &self.own));
+        let others = self.programs_of_command();
+        readable.extend(
+            others
+                .iter()
+                .flat_map(|other| manes_process::environment(other, &self.own)),
+        );
         self.own.check_hidden(&readable)?;
 
-        let bin = program.parent().unwrap_or(project).display();
+        let folders = [&program]
+            .into_iter()
+            .chain(&others)
+            .filter_map(|file| file.parent());
+        let bin = Vec::from_iter(folders.map(|folder| folder.display().to_string())).join(":");
         let derived = [
             ("PATH", format!("{bin}:{SYSTEM_PATH}")),
             ("MANES_CONNECT", self.section.connect.join(",")),

@@ -2,6 +2,7 @@
 
 use crate::catch_up::{Behind, Terms, ToolResults, catch_up, requests};
 use crate::difference;
+use crate::judging::OwnRules;
 use crate::news::News;
 use crate::process::{Process, Start};
 use crate::setup::{Purpose, Setup};
@@ -14,7 +15,7 @@ use manes_engine::provider::process::{ProgramHost, ProgramTurn};
 use manes_engine::provider::{BoxFuture, GuestContext};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
-use manes_manifest::{MODELS_SETTING, PROGRAM_SETTING};
+use manes_manifest::{MODELS_SETTING, PROGRAM_SETTING, SecretValue};
 use manes_policy::diff::Difference;
 use serde_json::{Map, Value as Json, json};
 use std::collections::{BTreeMap, VecDeque};
@@ -282,6 +283,8 @@ impl Turn {
             json!(BTreeMap::from_iter(config.into_iter().flatten())),
         );
         line.insert("env".to_owned(), json!(env));
+        let credentials = Vec::from_iter(secrets.iter().map(SecretValue::reveal));
+        line.insert("credentials".to_owned(), json!(credentials));
         // Whoever has the record knows the seed.
         line.insert(
             "real_random".to_owned(),
@@ -296,6 +299,11 @@ impl Turn {
             key: key.short(),
             first_line: Json::from(line).to_string(),
             secrets: secrets.clone(),
+            logins: built
+                .hides_logins
+                .then(|| self.guest.journal.subject().logins.clone()),
+            heard: self.guest.journal.subject().heard.clone(),
+            rules: OwnRules::new(&setup.tools, !setup.section.command.is_empty(), &self.guest),
             section: section(&setup.agent),
             is_sealed: setup.purpose.is_sealed(),
             memory_mib: setup.section.memory_mib,

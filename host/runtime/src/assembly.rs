@@ -114,6 +114,7 @@ pub(crate) fn native_host(
         (None, None) => Ok(None),
         (Some(built), Some(Machine { manifest, home })) => {
             let setup = Setup::new(manifest, agent.name, home, purpose)?;
+            let setup = setup.with_tools(agent.component.own_tools().cloned());
             setup.check(built)?;
             Ok(Some(Arc::new(NativeHost(Arc::new(setup)))))
         }

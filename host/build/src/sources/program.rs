@@ -17,6 +17,10 @@ const ENVIRONMENTS: [&str; 2] = [".venv", "venv"];
 
 /// The closest folder above a source that has libraries or a list of them, or else the manifest's folder.
 pub(crate) fn project_of(source: &Path, manifest_folder: &Path) -> PathBuf {
+    // The SDK's own program, which starts a `command`, works in the user's project.
+    if source.starts_with(manifest_folder.join(crate::sdk::FOLDER)) {
+        return manifest_folder.to_owned();
+    }
     let list = Language::of_source(source).and_then(Language::project_file);
     let is_top = |folder: &&Path| {
         *folder == manifest_folder

@@ -13,6 +13,11 @@ use std::sync::Arc;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NativeSection {
+    /// Any [command](native.md#any-command-as-an-agent), in place of the agent's `source` and `function`. It gets the event's text
+    /// where an argument has `{text}`, and otherwise on standard input. What it prints is the result.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("examples" = [["codex", "exec", "{text}"]]))]
+    pub command: Vec<String>,
     /// Folders of the host that the program sees at their usual paths. All users share them, and their use is not recorded.
     pub directories: Vec<ProgramDirectory>,
     /// The addresses to which it may open TCP connections, which are not recorded.
@@ -31,6 +36,7 @@ pub struct NativeSection {
 impl Default for NativeSection {
     fn default() -> Self {
         Self {
+            command: Vec::new(),
             directories: Vec::new(),
             connect: Vec::new(),
             env: BTreeMap::new(),
@@ -39,6 +45,9 @@ impl Default for NativeSection {
         }
     }
 }
+
+/// The program that starts a `command`. It is a part of the SDK for Python.
+const COMMAND_SOURCE: &str = ".manes/sdk/python/command/manes_command.py";
 
 /// The name of an agent's native program among the programs of a manifest.
 #[must_use]
@@ -74,6 +83,11 @@ impl NativeSection {
             .filter(|(_, value)| matches!(value, VariableValue::Secret(_)));
         ["runs outside of the sandbox".to_owned()]
             .into_iter()
+            .chain(
+                self.command
+                    .first()
+                    .map(|name| format!("runs the command {name}")),
+            )
             .chain(self.connect.iter().map(|to| format!("can connect to {to}")))
             .chain(folders)
             .chain(secrets.map(|(name, _)| format!("gets a real credential in {name}")))
@@ -86,6 +100,46 @@ impl NativeSection {
 }
 
 impl AgentSection {
+    /// Makes an agent with `command` a script whose arguments are that command.
+    pub(super) fn add_command(&mut self) -> Result<(), Invalid> {
+        let Some(native) = self
+            .native
+            .as_ref()
+            .filter(|native| !native.command.is_empty())
+        else {
+            return Ok(());
+        };
+        let keys = [
+            ("component", !self.component.as_os_str().is_empty()),
+            ("package", self.package.is_some()),
+            ("source", self.source.is_some()),
+            ("build", self.build.is_some()),
+            ("function", self.function.is_some()),
+            ("args", self.args.is_some()),
+            ("outside", self.outside.is_some()),
+        ];
+        if let Some((key, _)) = keys.into_iter().find(|(_, is_set)| *is_set) {
+            return Err(Invalid::key(
+                key,
+                format!("an agent with `command` has no `{key}`"),
+            ));
+        }
+        if native
+            .command
+            .first()
+            .is_some_and(|name| name.is_empty() || name.contains('{'))
+        {
+            return Err(Invalid::key(
+                "native",
+                "`command` begins with the fixed name of a program",
+            ));
+        }
+        self.args = Some(native.command.clone());
+        self.source = Some(COMMAND_SOURCE.into());
+        self.function = Some("__main__".to_owned());
+        Ok(())
+    }
+
     pub(super) fn add_native(&mut self, name: &str) -> Result<(), Invalid> {
         let Some(native) = &self.native else {
             return Ok(());

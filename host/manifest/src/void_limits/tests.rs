@@ -185,8 +185,8 @@ const NAMING_NOTHING: &str = "
 /// These name files, addresses, variables, or topics of clients. A missing one fails when it is used.
 const NAMING_THE_OUTSIDE: &str = "
     agent.build agent.capabilities agent.capabilities.interface agent.component agent.directories.guest agent.directories.host agent.env
-    agent.env_file agent.http agent.http.request agent.native.connect agent.native.directories.host agent.outside.connect
-    agent.outside.directories.host agent.publish agent.source agent.subscribe capability.build capability.capabilities
+    agent.env_file agent.http agent.http.request agent.native.command agent.native.connect agent.native.directories.host
+    agent.outside.connect agent.outside.directories.host agent.publish agent.source agent.subscribe capability.build capability.capabilities
     capability.capabilities.interface capability.component capability.directories.guest capability.directories.host capability.env
     capability.http capability.http.request capability.source capability.wit documents.directory ledger mcp.client_id mcp.command
     mcp.connect mcp.cwd mcp.directories.host mcp.http mcp.http.request mcp.scopes mcp.source mcp.url model.profile model.project
