@@ -10,7 +10,7 @@ import selectors
 import stat
 import tempfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -69,6 +69,32 @@ def has_threads() -> bool:
         with contextlib.suppress(AssertionError, RuntimeError):
             thread.join(0.2)
     return threading.active_count() > 1
+
+
+def descriptors() -> dict[int, int]:
+    """Returns the type and mode of each open descriptor."""
+    found = {}
+    for number in map(int, os.listdir("/proc/self/fd")):
+        with contextlib.suppress(OSError):
+            found[number] = os.fstat(number).st_mode
+    return found
+
+
+def inseparable(given: Collection[int]) -> str | None:
+    """Names something that all forks would share, apart from the ``given`` descriptors."""
+    with open("/proc/self/maps", "rb") as maps:
+        if any(line.split()[1] in (b"rw-s", b"rwxs") for line in maps):
+            return "shared memory"
+    modes = {number: mode for number, mode in descriptors().items() if number not in given}
+    files = [number for number, mode in modes.items() if stat.S_ISREG(mode)]
+    if any(fcntl.fcntl(number, fcntl.F_GETFL) & (os.O_ACCMODE | os.O_APPEND) == os.O_RDWR for number in files):
+        return "a database, or another file that it reads and writes"
+    others = {number for number, mode in modes.items() if not (stat.S_ISDIR(mode) or stat.S_ISCHR(mode))} - {*files}
+    # Each turn gets new descriptors for these loops.
+    for loop in _instances(asyncio.SelectorEventLoop) if others else ():
+        if not loop.is_closed():
+            others -= {part.fileno() for part in (loop._selector, loop._ssock, loop._csock)}
+    return "a pipe or a connection" if others else None
 
 
 def collect() -> None:

@@ -16,6 +16,11 @@ from manes_native import heritage
 #: The flags of ``unshare`` for users, mounts, processes, the network and IPC.
 _NAMESPACES = 0x10000000 | 0x00020000 | 0x20000000 | 0x40000000 | 0x08000000
 _PR_CAPBSET_DROP, _PR_SET_NO_NEW_PRIVS, _CAPABILITY_VERSION = 24, 38, 0x20080522
+_PR_CAP_AMBIENT, _PR_CAP_AMBIENT_RAISE = 47, 2
+#: The capabilities that the runner needs: NET_BIND_SERVICE, NET_ADMIN and SYS_ADMIN.
+_OF_RUNNER = (10, 12, 21)
+#: Commands such as ``tar`` would expect the privileges of root if they had its id.
+_USER = 1000
 #: The most processes and threads of a turn.
 _PROCESSES_MAX = 4096
 
@@ -28,6 +33,7 @@ def serve(runner: str) -> int:
     """Returns only in the process of a turn, with the descriptor of its socket."""
     global has_forked
     heritage.collect()
+    own_id = os.getpid()
     control = socket.socket(fileno=os.dup(0))
     control.setblocking(True)
     with open(os.devnull) as nothing:
@@ -38,7 +44,7 @@ def serve(runner: str) -> int:
     with heritage.postponing_threads():
         descriptors = _fork_for_packets(control)
         try:
-            channel = _confine(json.loads(runner), *descriptors)
+            channel = _confine(json.loads(runner), own_id, *descriptors)
         except BaseException:
             traceback.print_exc()
             os._exit(1)
@@ -67,7 +73,7 @@ def _fork_for_packets(control: socket.socket) -> list[int]:
     os._exit(0)
 
 
-def _confine(runner: list[str], of_runner: int, channel: int, output: int) -> int:
+def _confine(runner: list[str], parent_id: int, of_runner: int, channel: int, output: int) -> int:
     os.setsid()
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     os.dup2(output, 1)
@@ -75,16 +81,22 @@ def _confine(runner: list[str], of_runner: int, channel: int, output: int) -> in
     os.close(output)
     for each in (of_runner, channel):
         os.set_inheritable(each, False)
-    maps = {"setgroups": "deny", "uid_map": f"0 {os.geteuid()} 1", "gid_map": f"0 {os.getegid()} 1"}
+    maps = {"setgroups": "deny", "uid_map": f"{_USER} {os.geteuid()} 1", "gid_map": f"{_USER} {os.getegid()} 1"}
     _check(_libc.unshare(_NAMESPACES), "create namespaces")
     for name, text in maps.items():
         with open(f"/proc/self/{name}", "wb", buffering=0) as file:
             file.write(text.encode())
+    _pass_on_capabilities()
     folder = _start_runner(runner, of_runner)
     limit = min({_PROCESSES_MAX, resource.getrlimit(resource.RLIMIT_NPROC)[1]} - {resource.RLIM_INFINITY})
     resource.setrlimit(resource.RLIMIT_NPROC, (limit, limit))
     _drop_capabilities()
     os.chdir(folder)
+    # OpenSSL and other libraries notice a fork only by a new id. The runner has the first one, and each
+    # command that fails to start uses up another, so the turn gets a higher one than the parent.
+    for _ in range(parent_id - 1):
+        with contextlib.suppress(FileNotFoundError):
+            os.posix_spawn("/proc/none", ["none"], {})
     if child := os.fork():
         _wait(child)
     return channel
@@ -101,8 +113,17 @@ def _start_runner(runner: list[str], its_socket: int) -> bytes:
         return lines.readline().removesuffix(b"\n") or os._exit(1)
 
 
+def _pass_on_capabilities() -> None:
+    """Without them in its ambient set, a command of an ordinary user starts with none."""
+    header, sets = (ctypes.c_uint32 * 2)(_CAPABILITY_VERSION, 0), (ctypes.c_uint32 * 6)()
+    _check(_libc.capget(header, sets), "read capabilities")
+    sets[2] = sum(1 << number for number in _OF_RUNNER)
+    _check(_libc.capset(header, sets), "pass on capabilities")
+    for number in _OF_RUNNER:
+        _check(_libc.prctl(_PR_CAP_AMBIENT, _PR_CAP_AMBIENT_RAISE, number, 0, 0), "pass on capabilities")
+
+
 def _drop_capabilities() -> None:
-    # The user is 0, so a command would regain what the bounding set still has.
     number = 0
     while _libc.prctl(_PR_CAPBSET_DROP, number, 0, 0, 0) == 0:
         number += 1

@@ -14,6 +14,8 @@ from manes._program.rehearsal import answers
 from manes_native import heritage
 
 _REHEARSAL = "(rehearsal)"
+#: Begins an argument that says why a package is imported in each turn.
+_NOTE = "note:"
 #: The variables with which the host has started the process.
 _GIVEN = dict(os.environ)
 
@@ -21,18 +23,28 @@ _GIVEN = dict(os.environ)
 def run(plan: dict[str, Any], is_parent: bool) -> None:
     """The arguments of the process name the packages that have turned out to be unfit for an early import."""
     wanted = [each for each in plan["imports"] if _package(each) not in sys.argv[1:]]
+    given = heritage.descriptors() if is_parent else {}
     with _variables(plan["variables"]) as unknown:
         for target in wanted:
             with heritage.postponing_threads() if is_parent else contextlib.nullcontext():
                 _import(*target.partition(":")[::2])
             if unknown or (is_parent and heritage.has_threads()):
                 _start_again_without(_package(target))
+            if is_parent and (shared := heritage.inseparable(given)):
+                package = _package(target)
+                why = f"each turn imports {package} anew, which is slower, because that import opens {shared}"
+                _start_again_without(package, _NOTE + why)
         if is_parent and _REHEARSAL not in sys.argv:
             replace(answers, _room_mib=lambda: sys.maxsize)
             with warnings.catch_warnings(action="ignore"):
                 rehearsal.run(wanted)
-            if unknown or heritage.has_threads():
+            if unknown or heritage.has_threads() or heritage.inseparable(given):
                 _start_again_without(_REHEARSAL)
+
+
+def notes() -> list[str]:
+    """Says which imports the turns cannot share."""
+    return [each.removeprefix(_NOTE) for each in sys.argv[1:] if each.startswith(_NOTE)]
 
 
 def _package(target: str) -> str:
@@ -44,8 +56,8 @@ def _import(module: str, name: str) -> None:
         getattr(__import__(module, fromlist=[name or "__name__"]), name, None)
 
 
-def _start_again_without(package: str) -> NoReturn:
-    os.execve(sys.executable, [*sys.orig_argv, package], _GIVEN)
+def _start_again_without(package: str, *note: str) -> NoReturn:
+    os.execve(sys.executable, [*sys.orig_argv, package, *note], _GIVEN)
 
 
 @contextlib.contextmanager

@@ -27,9 +27,9 @@ const TRUSTING: &str = "AWS_CA_BUNDLE CURL_CA_BUNDLE GIT_SSL_CAINFO NODE_EXTRA_C
 
 const COMMON: &str = "--unshare-user --unshare-pid --unshare-net --unshare-ipc --unshare-uts --unshare-cgroup-try --hostname manes \
     --as-pid-1 --new-session --chdir / --cap-drop ALL --dev /dev --proc /proc";
-/// The runner gives up these capabilities before it starts the command.
-const OF_CELL: &str = "--uid 0 --gid 0 --cap-add CAP_SYS_ADMIN --cap-add CAP_NET_ADMIN --cap-add CAP_NET_BIND_SERVICE --remount-ro /proc";
-/// Commands such as `tar` and servers such as nginx would expect the privileges of root if they had its id.
+/// The runner gives up these capabilities before it starts the command. Commands such as `tar` and servers such as nginx would
+/// expect the privileges of root if they had its id.
+const OF_CELL: &str = "--uid 1000 --gid 1000 --cap-add CAP_SYS_ADMIN --cap-add CAP_NET_ADMIN --cap-add CAP_NET_BIND_SERVICE --remount-ro /proc";
 const OF_ATTENDED: &str = "--uid 1000 --gid 1000 --cap-add CAP_SYS_ADMIN --cap-add CAP_NET_ADMIN --cap-add CAP_NET_BIND_SERVICE \
     --cap-add CAP_DAC_OVERRIDE --remount-ro /proc";
 /// Linux lets a nested cell mount its own `/proc` only if its namespace contains a complete one. That one is covered, and it is

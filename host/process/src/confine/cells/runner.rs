@@ -46,7 +46,7 @@ fn run(attendant: Attendant) -> Result<(), Failure> {
     let plan: Plan = serde_json::from_str(&line)?;
     let mut handed = Vec::new();
     let is_attended = plan.role == Role::Attended;
-    if is_attended {
+    if matches!(plan.role, Role::Whole | Role::Attended) {
         kernel::own_mounts_and_network()?;
     }
     match plan.role {
