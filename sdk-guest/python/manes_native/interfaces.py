@@ -75,6 +75,13 @@ def _http_request(method: str, url: str, headers: object, body: bytes) -> object
     return {"method": method, "url": url, "headers": headers, "body": content}
 
 
+def _binary(data: bytes) -> object:
+    # This module is loaded before the SDK.
+    from manes._program import credentials
+
+    return {"Binary": list(credentials.concealed(bytes(data)))}
+
+
 def _call(function: str, *arguments: object) -> Any:
     return read(channel.Request(function, arguments).result())
 
@@ -115,7 +122,7 @@ _MODULES: dict[str, dict[str, object]] = {
         "Event": SimpleNamespace,
         "Draft": _record("topic content_type data delay_ms extensions"),
         "Payload_Text": _record("Text"),
-        "Payload_Binary": lambda data: {"Binary": list(data)},
+        "Payload_Binary": _binary,
     },
     "calls_calls": {"cancel": lambda number: started.pop(number).cancel()},
     "calls_http_calls": {**_in_steps("http.send"), "Request": _http_request},

@@ -19,6 +19,7 @@ from manes._program.threads import scheduler
 
 from manes_native import (
     background,
+    channel,
     clock,
     interfaces,
     missing,
@@ -43,7 +44,7 @@ def main(folder: Path) -> None:
     after_import("langgraph.pregel", lambda _: graphs.adapt())
     for name in ("langgraph.checkpoint.memory", "langgraph.store.memory"):
         after_import(name, _load_graphs)
-    notes = _differences(plan)
+    notes = [*_differences(plan), *preloading.notes()]
     if runner:
         gc.collect()
         descriptor = parent.serve(runner)
@@ -60,7 +61,7 @@ def _adapt_layer() -> None:
     """Replaces what ``manes._program`` expects of a component."""
     activation.is_native = True
     replace(_started, ready=lambda number: interfaces.started[number].ready(_started.waiting), report=lambda _: None)
-    replace(exchange, _wait=_wait)
+    replace(exchange, _wait=_wait, _silence=lambda url: channel.Request("http.silence", [url]).result())
     replace(scheduler, finish=background.finish)
     failures._HINTS[ModuleNotFoundError] = "install its package into the project's virtual environment"
     failures._HINTS[FileNotFoundError] = "if it is the host's, grant it with `directories` in `[agent.NAME.native]`"
@@ -96,10 +97,8 @@ def _differences(plan: dict[str, Any]) -> list[str]:
     return [f"the program was built with {listed}, which this machine lacks; {advice}"] if lacking else []
 
 
-def _wait(number: int, seconds: float) -> None:
-    if not interfaces.started[number].wait(min(seconds, 1e9)):
-        interfaces.started.pop(number).cancel()
-        raise TimeoutError("timed out")
+def _wait(number: int, seconds: float) -> bool:
+    return interfaces.started[number].wait(min(seconds, 1e9))
 
 
 class _Locals(dict[str, Any]):

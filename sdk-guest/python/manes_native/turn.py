@@ -10,7 +10,19 @@ from typing import Any, NoReturn
 from manes import _stacks
 from manes._component import events
 from manes._failure import Retry
-from manes._program import activation, databases, entry, failures, kept, keyboard, keys, scripts, turn, withheld
+from manes._program import (
+    activation,
+    credentials,
+    databases,
+    entry,
+    failures,
+    kept,
+    keyboard,
+    keys,
+    scripts,
+    turn,
+    withheld,
+)
 from manes._program.hooks import after_import, replace
 from manes._program.kept import written as kept_files
 from manes._program.own import setup
@@ -116,6 +128,7 @@ def _set_variables(plan: dict[str, Any]) -> None:
         os.environ.pop(name, None)
     os.environ.update(channel.opening["env"], PWD=os.getcwd(), PYTHONDONTWRITEBYTECODE="1")
     keys.fill()
+    credentials.values[:] = channel.opening.get("credentials", ())
     for name, folders in (("PATH", [os.path.dirname(sys.executable)]), ("PYTHONPATH", plan["editable"])):
         if folders:
             os.environ[name] = ":".join(filter(None, [*map(os.path.abspath, folders), os.environ.get(name)]))

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from manes._program import activation, environment
+from manes._program import activation, credentials, environment
 from manes._program.kept.written import Written
 
 #: Nobody misses these. CrewAI writes the last one for its own command line.
@@ -71,6 +71,8 @@ class Files:
     def collect(self) -> Written:
         """Returns these changes together with the new ones."""
         flush()
+        for path in self._changed(self.state()) if credentials.values else ():
+            _empty_log(path)
         now = self.state()
         changed = sorted({*self._changed(now), *(self._earlier or set()) & now.keys()})
         return {self._name(path): _content(Path(path)) if path in now else None for path in changed}
@@ -131,12 +133,23 @@ def flush() -> None:
             file.flush()
 
 
+def _empty_log(path: str) -> None:
+    """Moves the log of a SQLite database into it, because a changed log would fail its checksums."""
+    with contextlib.suppress(OSError):
+        if path.endswith("-wal") and any(each.encode() in Path(path).read_bytes() for each in credentials.values):
+            import sqlite3
+
+            with contextlib.closing(sqlite3.connect(path.removesuffix("-wal"))) as database:
+                if database.execute("pragma wal_checkpoint(truncate)").fetchone()[0]:
+                    raise RuntimeError(f"{path} contains a credential of `env`, and its database is still in use")
+
+
 def _content(path: Path) -> str | list[str]:
     if path.is_symlink():
         return [base64.b64encode(bytes(path.readlink())).decode(), "link"]
     if path.is_dir():
         return []
-    data = path.read_bytes()
+    data = credentials.concealed(path.read_bytes())
     if path.stat().st_mode & stat.S_IXUSR:
         return [base64.b64encode(data).decode(), "executable"]
     with contextlib.suppress(UnicodeDecodeError):

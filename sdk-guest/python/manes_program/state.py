@@ -43,6 +43,17 @@ def to_keep(trees: list[ast.Module], function: str) -> list[str]:
     return ["variables"] * has_state + ["files"] * has_files
 
 
+def changed(trees: list[ast.Module]) -> list[str]:
+    """Returns the names of the lasting variables that a turn seems to change, beginning with those of a conversation."""
+    tops = {name: value for tree in trees for name, value in variables(tree.body).items()}
+    nodes = [node for tree in trees for node in nodes_in(tree)]
+    own = {node.attr for node in nodes if isinstance(node, ast.Attribute) and last_name(node.value) == "self"}
+    found = {name for name in map(_changed, nodes) if name in tops or name in own or _OF_CONVERSATION.search(name)}
+    found |= {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
+    found |= {name for name, value in tops.items() if isinstance(value, ast.Call) and _REMEMBERING.fullmatch(last_name(value))}
+    return sorted(found, key=lambda name: (not _OF_CONVERSATION.search(name), name))
+
+
 def _has_database(nodes: list[ast.AST], names: set[str]) -> bool:
     """Returns whether the program seems to change a database in a file."""
     texts = [node.value.lower() for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)]

@@ -74,6 +74,7 @@ def of(sources: Sources) -> dict[str, object]:
         "has_own_address": clients.has_own_address(),
         "remembers": (has_graph or has_agent) and not is_stateless,
         "keep": state.to_keep(trees, function),
+        "changed": state.changed(trees),
         "uses_store": has_graph and (bool(words & _STORES) or "langmem" in packages),
         "asks": (has_graph and bool(words & _INTERRUPTS)) or (function == "__main__" and commands.confirms(nodes)),
         "mcp": dict(_servers(nodes)) if has_mcp else {},

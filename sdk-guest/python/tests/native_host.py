@@ -106,6 +106,11 @@ class Native:
         send(first)
         for line in map(json.loads, lines):
             match line:
+                # The host answers these two without a record.
+                case {"call": "http.silence", "id": number}:
+                    send({"id": number, "result": None})
+                case {"call": "tools.call", "args": ["own/:answer", _], "id": number}:
+                    send({"id": number, "result": {"Ok": {"text": "", "data": '{"offered": []}'}}})
                 case {"call": name, "args": arguments, "id": number}:
                     seen.calls.append([name, *arguments])
                     counts[key := json.dumps(seen.calls[-1])] += 1

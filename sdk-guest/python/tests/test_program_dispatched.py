@@ -1,4 +1,4 @@
-"""Rules for the tools that a program dispatches by itself."""
+"""The SDK's part in judging a model's calls. The host's tests cover the judge itself."""
 
 import json
 import subprocess
@@ -11,42 +11,50 @@ from manes import Denied
 from manes._program.own import dispatched, rules
 from manes._program.routes import Route
 
-USER = {"role": "user", "content": "Pay"}
-REFUSED = [{"type": "function_call", "call_id": "no"}, {"call_id": "no", "output": "denied"}]
+END = 'data: call\n\n: manes {"name":"pay"}\n\n'
 
 
-@pytest.fixture(autouse=True)
-def reports(monkeypatch):
-    """The host refuses the call with the id ``no``. Its answers are plain lists of calls."""
+@pytest.fixture
+def steps(monkeypatch):
+    """The judge gives these answers in their order. The host refuses each call of a tool."""
+    planned = []
 
     def call(name, given):
-        if name == "own/:answer":
-            calls = json.loads(given["answer"])
-            left = [each for each in calls if each["place"] not in given["verdicts"]]
-            return SimpleNamespace(data={"calls": calls, "answer": left or None, "refused": json.dumps(REFUSED)})
-        if name == "own/pay:result":
-            found.append((given["call"], given["text"], given["failed"]))
-            return SimpleNamespace(text=given["text"])
-        if given["to"] == "no":
+        if name != "own/:answer":
             raise Denied("never")
-        return SimpleNamespace(data={"arguments": given, "call": given["to"]})
+        step = planned.pop(0)
+        assert step.pop("expects", {}).items() <= given.items()
+        return SimpleNamespace(data=step)
 
-    found = []
-    for name, value in {"_call": call, "_allowed": [], "_refused": []}.items():
-        monkeypatch.setattr(dispatched, name, value)
-    for name, value in {"exact": {"pay"}, "seen": set(), "offered": set()}.items():
-        monkeypatch.setattr(rules, name, value)
-    return found
+    monkeypatch.setattr(dispatched, "_call", call)
+    monkeypatch.setattr(dispatched, "_state", None)
+    for name in ("seen", "plain", "written", "offered"):
+        monkeypatch.setattr(rules, name, set())
+    monkeypatch.setattr(rules, "exact", {"pay"})
+    yield planned
+    assert not planned
 
 
-def route(kind, **body):
-    return Route("m", kind, json.dumps(body))
+class Call:
+    def __init__(self, *pieces):
+        self.pieces = list(pieces)
+
+    @property
+    def is_open(self):
+        return bool(self.pieces)
+
+    def read(self):
+        return self.pieces.pop(0)
 
 
-def judge(request, *ids):
-    calls = [{"name": "pay", "id": to, "place": to, "arguments": json.dumps({"to": to})} for to in ids]
-    assert dispatched.needs_judging(request)
-    return dispatched.judged(request, json.dumps(calls))
+def exchange(*answers):
+    """Returns the bodies that the model gets, and the pieces that the program gets."""
+    sent, left, pieces = [], list(answers), []
+    route = Route("m", "chat", '{"tools": [{"name": "pay"}]}', is_streamed=True)
+    judged = dispatched.Judged(route, lambda body: sent.append(json.loads(body)) or Call(*left.pop(0)))
+    while judged.is_open:
+        pieces.append(judged.read())
+    return sent, pieces
 
 
 def test_a_program_without_rules_needs_no_interface_for_tools():
@@ -54,35 +62,32 @@ def test_a_program_without_rules_needs_no_interface_for_tools():
     subprocess.run([sys.executable, "-c", text], cwd=Path(__file__).parents[1], check=True)
 
 
-def test_a_tool_that_was_not_offered_is_refused_until_the_request_fails():
-    assert [judge(route("chat", messages=[USER]), "no") for _ in range(4)] == [None] * 4
-    with pytest.raises(Denied, match="keeps making"):
-        judge(route("chat", messages=[USER]), "no")
+@pytest.mark.parametrize(("functions", "mode"), [(set(), "whole"), ({"pay"}, "pieces")])
+def test_an_answer_without_a_ruled_call_needs_no_judge(steps, functions, mode):
+    rules.plain |= functions
+    sent, pieces = exchange(["data: a\n\n", "data: b\n\n: manes {}\n\n"])
+    assert (sent[0]["$judged"], pieces) == (mode, ["data: a\n\n", "data: b\n\n"])
 
 
-def test_a_late_wrapper_claims_only_the_allowed_call_and_only_once():
-    judge(route("chat", messages=[USER]), "a")
-    assert [bool(dispatched.claim("pay", {"to": to})) for to in "baa"] == [False, True, False]
+def test_a_request_is_repeated_with_the_state_and_the_body_of_the_judge(steps):
+    steps += [
+        {"next": "call", "calls": [["0", "own/pay", "{}"]]},
+        {"next": "repeat", "text": "", "held": "h", "state": "s", "expects": {"replies": {"0": {"text": "denied: never"}}}},
+        {"next": "send", "body": '{"new": 1}', "differs": True, "state": "s", "expects": {"state": "s"}},
+        {"next": "finish", "text": "judged", "expects": {"held": "h"}},
+    ]
+    sent, pieces = exchange([END], ["data: b\n\n: manes {}\n\n"])
+    assert (sent[1], pieces) == ({"$judged": "whole", "new": 1}, ["judged"])
 
 
-@pytest.mark.parametrize(("stored", "added"), [(None, REFUSED), ("r1", REFUSED[1:])])
-def test_a_refusal_finds_its_place_in_a_shortened_conversation(stored, added):
-    judge(route("responses", input=[USER]), "a", "no")
-    result = {"call_id": "a", "output": "paid"}
-    body = dispatched.completed(route("responses", input=[result], previous_response_id=stored))
-    assert json.loads(body)["input"] == [*added, result]
+def test_the_judge_can_fail_a_request(steps):
+    steps.append({"next": "deny", "text": "too often"})
+    with pytest.raises(Denied, match="too often"):
+        exchange([END])
 
 
-def test_a_failure_is_reported_once(reports):
-    judge(route("messages", messages=[USER]), "a")
-    result = {"content": [{"tool_use_id": "a", "content": "down", "is_error": True}]}
-    for _ in range(2):
-        dispatched.completed(route("messages", messages=[USER, result]))
-    assert reports == [("a", "down", True)]
-
-
-def test_results_without_ids_belong_to_the_calls_in_their_order(reports):
-    old, *new = ({"parts": [{"functionResponse": {"name": "pay", "response": {"n": n}}}]} for n in range(3))
-    judge(route("gemini", contents=[old, USER]), "a", "b")
-    dispatched.completed(route("gemini", contents=[old, USER, *new]))
-    assert [(key, json.loads(text)["n"]) for key, text, _ in reports] == [("a", 1), ("b", 2)]
+def test_a_tool_is_left_to_its_code_unless_a_schema_of_its_name_is_written(steps):
+    rules.seen.add("pay")
+    assert not rules.judged()
+    rules.written.add("pay")
+    assert rules.judged() == {"pay"}

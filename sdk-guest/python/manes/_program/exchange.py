@@ -41,7 +41,7 @@ class Request:
     url: str
     headers: list[tuple[str, str]]
     body: bytes
-    #: Seconds for the whole answer. They do not apply to a model, whose limit is in the manifest.
+    #: Seconds that the server may be silent. They do not apply to a model, whose limit is in the manifest.
     timeout: float | None = None
 
     def header(self, name: str) -> str:
@@ -56,7 +56,7 @@ class Answer:
     status: int
     headers: list[tuple[str, str]]
     first: bytes
-    rest: Call | None = None
+    rest: Call | dispatched.Judged | None = None
     encode: Callable[[str], bytes] = str.encode
 
     def __iter__(self) -> Iterator[bytes]:
@@ -87,17 +87,15 @@ def send(request: Request) -> Answer:
     """Sends a request, and waits for the first piece of the answer."""
     route = _route(request)
     try:
-        while route and dispatched.needs_judging(route):
-            if text := dispatched.judged(route, _start(dispatched.whole(route)).read()):
-                return _of_model(route, None, text)
         if route:
             relayed = _start(route)
             return _of_model(route, relayed, relayed.read())
         if answer := _own_answer(request):
             return answer
         call_id = _started.start(_started.http_calls, _plain(request))
-        if request.timeout is not None:
-            _wait(call_id, request.timeout)
+        seconds = request.timeout
+        while seconds is not None and not _wait(call_id, seconds):
+            seconds = _patience(request, call_id)
         return _of_server(call(_started.http_calls.finish, call_id))
     except FAILURES as error:
         return _refusal(error, request, route)
@@ -107,18 +105,29 @@ async def send_async(request: Request) -> Answer:
     """Like ``send``, but other tasks run in the meantime."""
     route = _route(request)
     try:
-        while route and dispatched.needs_judging(route):
-            if text := dispatched.judged(route, await _start(dispatched.whole(route)).read_async()):
-                return _of_model(route, None, text)
         if route:
             relayed = _start(route)
             return _of_model(route, relayed, await relayed.read_async())
         if answer := _own_answer(request):
             return answer
-        async with asyncio.timeout(request.timeout):
-            return _of_server(await _started.result(_started.http_calls, _plain(request)))
+        return _of_server(await _result(request))
     except FAILURES as error:
         return _refusal(error, request, route)
+
+
+async def _result(request: Request) -> Any:
+    call_id, seconds = _started.start(_started.http_calls, _plain(request)), request.timeout
+    while True:
+        try:
+            async with asyncio.timeout(seconds):
+                await _started.ready(call_id)
+        except TimeoutError:
+            seconds = _patience(request, call_id)
+        except asyncio.CancelledError:
+            _give_up(call_id)
+            raise
+        else:
+            return call(_started.http_calls.finish, call_id)
 
 
 def _route(request: Request) -> routes.Route | None:
@@ -135,10 +144,14 @@ def _route(request: Request) -> routes.Route | None:
     return route
 
 
-def _start(route: routes.Route) -> Call:
+def _start(route: routes.Route) -> Call | dispatched.Judged:
     model = route.model or ""
     routes.note_use(route, model)
-    return Call(route.format, dispatched.completed(route), model, route.betas, route.is_streamed)
+
+    def start(body: str) -> Call:
+        return Call(route.format, body, model, route.betas, route.is_streamed)
+
+    return dispatched.Judged(route, start) if dispatched.is_judged(route) else start(route.body)
 
 
 def _own_answer(request: Request) -> Answer | None:
@@ -146,6 +159,9 @@ def _own_answer(request: Request) -> Answer | None:
     count = request.method == "POST" and routes.count(request.url, request.body)
     if count and not keys.has_granted_key(request.headers):
         return Answer(200, [("content-type", "application/json")], json.dumps(count).encode())
+    if why := dispatched.objection(request.url, request.body):
+        activation.warn_once(why)
+        return _error_answer(Denied(why), request)
     texts = [request.url, *(value for _, value in _sent_headers(request))]
     if (
         not any(keys.PLACEHOLDER in text for text in texts)
@@ -174,16 +190,35 @@ def _plain(request: Request) -> Any:
     return _started.http_calls.Request(request.method, url, _sent_headers(request), request.body)
 
 
-def _wait(call_id: int, seconds: float) -> None:
-    """Waits for a call. The end of another call restarts the time, which saves clock readings."""
+def _wait(call_id: int, seconds: float) -> bool:
+    """Returns whether a call ends in time. The end of another call restarts the time, which saves clock readings."""
     while (ended := _started.calls.next(math.ceil(min(max(seconds, 0), 1e9) * 1000))) != call_id:
         if ended is None:
-            _started.calls.cancel(call_id)
-            raise TimeoutError("timed out")
+            return False
         _started.report(ended)
+    return True
 
 
-def _of_model(route: routes.Route, relayed: Call | None, first: str) -> Answer:
+def _silence(url: str) -> float | None:
+    """Returns the seconds since the last data of an answer that is arriving. Only a native program can learn them."""
+    return None
+
+
+def _patience(request: Request, call_id: int) -> float:
+    """Returns the further seconds for a request whose time is up, or gives it up."""
+    silence = _silence(request.url.partition("#")[0])
+    if silence is not None and request.timeout is not None and silence < request.timeout:
+        return request.timeout - silence
+    _give_up(call_id)
+    raise TimeoutError("timed out")
+
+
+def _give_up(call_id: int) -> None:
+    _started.reported.discard(call_id)
+    _started.calls.cancel(call_id)
+
+
+def _of_model(route: routes.Route, relayed: Call | dispatched.Judged, first: str) -> Answer:
     headers = [("content-type", route.content_type)]
     if route.kind == "invoke" and not route.is_streamed:
         headers += bedrock.usage(first)

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from manes._program import activation
+from manes._program import activation, credentials
 from manes.frameworks._document import Document
 from manes.frameworks._releases import InMemorySaver, msgpack
 from manes.frameworks._versions import Versions
@@ -64,7 +64,7 @@ class ThreadSaver(InMemorySaver):  # type: ignore[misc]
             # With the messages first, most entries of a long conversation stay as they are.
             rows = [msgpack.packb(row) for row in saver._rows(thread)]
             rows.sort(key=len, reverse=True)
-            document.write(" ".join(base64.b64encode(row).decode() for row in rows))
+            document.write(" ".join(base64.b64encode(credentials.concealed(row)).decode() for row in rows))
 
     def _load(self, thread: Any) -> None:
         if self._name not in _unsaved:

@@ -5,7 +5,7 @@ from urllib.parse import quote
 
 from manes import memory
 from manes._call import HAS_HOST
-from manes._program import activation
+from manes._program import activation, credentials
 
 #: Characters in one entry. A text that grows at its end rewrites only its last entry.
 PART = 16 * 1024
@@ -34,6 +34,7 @@ class Document:
 
     def write(self, text: str) -> None:
         """Replaces the text."""
+        text = credentials.concealed_in_json(text)
         parts = {
             f"{self._prefix}{start // PART:06}": text[start : start + PART]
             for start in range(0, len(text), PART)

@@ -110,6 +110,7 @@ def _ranked(found: list[Entry], files: dict[str, File], code: Code) -> list[dict
     for each, entry in keyed:
         rank = keys.index(each) + 1 + _DOUBT * bool(each[0])
         marks = {"rank": rank, "is_unlikely": bool(each[0]) and not keys[0][0]}
+        marks["is_declared"] = entry.rank is Rank.CONSOLE_SCRIPT
         ranked.setdefault((entry.source, entry.function, entry.route), vars(entry) | marks)
     return list(ranked.values())
 

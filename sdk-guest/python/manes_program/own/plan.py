@@ -80,11 +80,14 @@ class Plan:
         """Returns the argument of ``manes._program.own.setup.install``."""
         if not self._patterns and not self._division:
             return None
+        outside = {each.name for each in self._outside}
         return {
             "rules": self._patterns,
             "has_process": bool(self._division),
-            "known": sorted({each.name for each in [*self._inside, *self._outside]}),
-            "exact": [name for name in self._patterns if "*" not in name and self._judges_answers],
+            "known": sorted(outside | {each.name for each in self._inside if each.is_tool}),
+            "plain": sorted({each.name for each in self._inside if not each.is_tool}),
+            "written": sorted({*tools.dispatched(self._nodes(), [])} & {*self._patterns}),
+            "exact": [name for name in self._patterns if "*" not in name and name not in outside and self._judges_answers],
             "functions": self._abouts,
             "edits": {self._path(file): self.edits[file] for file in sorted(self.edits)},
         }
@@ -101,7 +104,7 @@ class Plan:
             if listed.setdefault(each.name, entry) != entry:
                 listed[each.name]["parameters"] = None
         packed = self._division and process.pack(self._division, installed, self._abouts)
-        nodes = [node for each in self._sources.outlines.values() for node in ast.walk(each.tree)]
+        nodes = self._nodes()
         names = {node.name for node in nodes if isinstance(node, Function)}
         return {
             "tools": list(listed.values()),
@@ -109,6 +112,9 @@ class Plan:
             "functions": sorted(names),
             "dispatched": sorted(set(tools.dispatched(nodes, self._patterns))) if self._judges_answers else [],
         }
+
+    def _nodes(self) -> list[ast.AST]:
+        return [node for each in self._sources.outlines.values() for node in ast.walk(each.tree)]
 
     def _about(self, function: Candidate, is_outside: bool) -> dict[str, Any]:
         return {

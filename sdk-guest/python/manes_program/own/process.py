@@ -23,8 +23,8 @@ from manes_program.packages import Installed, Package
 #: The modules below ``manes/_program`` that ``manes_outside`` imports.
 _SHARED = (
     "environment frameworks hooks keys clients/for_aiohttp clients/for_http_client clients/for_httpx "
-    "clients/for_urllib3 clients/http1 clients/sockets own/crossing own/edits own/errors own/rules own/typed "
-    "patches/for_tiktoken providers"
+    "clients/for_urllib3 clients/header clients/http1 clients/sockets own/crossing own/edits own/errors own/rules "
+    "own/typed patches/for_tiktoken providers"
 ).split()
 _GLUE = {
     "run.py": (

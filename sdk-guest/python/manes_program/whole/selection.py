@@ -59,7 +59,7 @@ class Selection:
     def report(self) -> None:
         """Prints what is left out although the program names it, and what is packed although Git ignores it."""
         for file in self.files:
-            if file.resolve() in self._ignored:
+            if file.resolve() in self._ignored and not self.name(file).startswith(".manes/"):
                 print(
                     f"{self.name(file)} is stored in the ledger although Git ignores it, because the program names it"
                 )

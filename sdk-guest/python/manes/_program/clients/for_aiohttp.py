@@ -1,4 +1,4 @@
-"""The connector of aiohttp. Its own parser reads the answer, and its own timers end the wait."""
+"""The connector of aiohttp. Its own parser reads the answer, and its own timer for the whole request ends the wait."""
 
 import asyncio
 import errno
@@ -61,9 +61,15 @@ class _Transport(asyncio.Transport):
     abort = close
 
     async def _exchange(self) -> None:
+        # Only the host knows how long the server has been silent.
+        silence, self._protocol._read_timeout = self._protocol._read_timeout, None
+        self._protocol._drop_timeout()
         try:
-            request = self._incoming.request()
+            request = self._incoming.request(silence or None)
             answer = await exchange.send_async(request)
+        except TimeoutError:
+            self._protocol._on_read_timeout()
+            return
         except Exception as error:
             failure = self._aiohttp.ClientConnectorError(self._key, OSError(errno.EIO, str(error)))
             _fail(self._protocol, failure, error)

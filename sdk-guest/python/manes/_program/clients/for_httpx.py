@@ -5,6 +5,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from manes._program import exchange
+from manes._program.clients import header
 from manes._program.hooks import replace
 
 
@@ -13,7 +14,8 @@ def handlers(httpx: Any) -> tuple[Any, Any]:
     body = type("Body", (_Body, httpx.SyncByteStream, httpx.AsyncByteStream), {})
 
     def response(answer: exchange.Answer) -> Any:
-        return httpx.Response(answer.status, headers=answer.headers, stream=body(httpx, answer))
+        headers = [(name, header.data(value)) for name, value in answer.headers]
+        return httpx.Response(answer.status, headers=headers, stream=body(httpx, answer))
 
     def handle(transport: object, request: Any) -> Any:
         with _raising(httpx, httpx.ConnectError):
@@ -45,7 +47,8 @@ def _without_pool(*arguments: object, **options: object) -> None:
 def _request(request: Any, body: bytes) -> exchange.Request:
     url = str(request.url.copy_with(userinfo=b"") if request.url.userinfo else request.url)
     timeout = request.extensions.get("timeout", {}).get("read")
-    return exchange.Request(request.method, url, request.headers.multi_items(), body, timeout)
+    headers = [(name.decode().lower(), header.text(value)) for name, value in request.headers.raw]
+    return exchange.Request(request.method, url, headers, body, timeout)
 
 
 @contextmanager

@@ -4,6 +4,7 @@ from http import client
 
 from manes._failure import Invalid
 from manes._program import exchange
+from manes._program.clients import header
 
 #: These concern one connection, which ends here.
 _HOP_BY_HOP = {"connection", "expect", "keep-alive", "proxy-authorization", "transfer-encoding"}
@@ -58,7 +59,7 @@ class Incoming:
     def _read_head(self) -> exchange.Request | None:
         if (end := self._unread.find(b"\r\n\r\n")) < 0:
             return None
-        first, *lines = map(_text, self._unread[:end].split(b"\r\n"))
+        first, *lines = map(header.text, self._unread[:end].split(b"\r\n"))
         del self._unread[: end + 4]
         method, target, _ = first.split(" ")
         pairs = (line.partition(":") for line in lines)
@@ -79,13 +80,6 @@ class Incoming:
                 return
 
 
-def _text(line: bytearray) -> str:
-    try:
-        return line.decode()
-    except UnicodeDecodeError:
-        return line.decode("latin-1")
-
-
 class Outgoing:
     """The bytes of an answer: ``head``, each piece of the body in a ``frame``, and ``end``."""
 
@@ -102,7 +96,7 @@ class Outgoing:
         headers.append(("connection", "close"))
         status = f"HTTP/1.1 {answer.status} {client.responses.get(answer.status, '')}"
         lines = [status, *(f"{name}: {value}" for name, value in headers), "", ""]
-        self.head = "\r\n".join(lines).encode()
+        self.head = header.data("\r\n".join(lines))
         self.end = _LAST_CHUNK if self._is_chunked else b""
 
     def frame(self, piece: bytes) -> bytes:

@@ -6,6 +6,7 @@ from http import client
 from typing import Any
 
 from manes._program import exchange
+from manes._program.clients import header
 
 
 def send(method: str, url: str, headers: Mapping[Any, Any], body: Any, timeout: Any) -> "Response":
@@ -16,7 +17,10 @@ def send(method: str, url: str, headers: Mapping[Any, Any], body: Any, timeout: 
 
 
 def _text(value: object) -> str:
-    return value.decode("latin-1") if isinstance(value, bytes) else str(value)
+    try:
+        return header.text(value if isinstance(value, bytes) else str(value).encode("latin-1"))
+    except UnicodeEncodeError:
+        return str(value)
 
 
 def _bytes(body: Any) -> bytes:
@@ -38,7 +42,7 @@ class Response(io.RawIOBase):
         self.reason = client.responses.get(answer.status, "")
         self.msg = client.HTTPMessage()
         for name, value in answer.headers:
-            self.msg[name] = value
+            self.msg[name] = header.data(value).decode("latin-1")
 
     def readable(self) -> bool:
         return True

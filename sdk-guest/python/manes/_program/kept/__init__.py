@@ -104,8 +104,8 @@ class Thread:
             return changes
         if before and (name := before.grown()):
             activation.warn_once(
-                f"the program forgets what it has added to {name}; to keep it for the thread, "
-                'add `keep = ["variables"]` and `memory = ["thread/*"]`'
+                f"the program forgets what it has added to {name}; pass the conversation with "
+                '`"{history}"` in `input`, or add `keep = ["variables"]`, each with `memory = ["thread/*"]`'
             )
         return []
 

@@ -18,7 +18,7 @@ import types
 from collections.abc import Mapping
 from typing import Any
 
-from manes._program import activation
+from manes._program import activation, credentials
 from manes._program.kept import clients
 
 #: Packages whose objects are connections, or state that Manes lends in another way.
@@ -77,7 +77,7 @@ class Encoder:
         if id(value) in self._seen:
             return {"same": self._seen[id(value)][0]}
         if kind is bytes:
-            return {"bytes": base64.b64encode(value).decode()}
+            return {"bytes": base64.b64encode(credentials.concealed(value)).decode()}
         if kind is tuple:
             return {"tuple": list(map(self._encode, value))}
         if kind is type and value in _CALLED:

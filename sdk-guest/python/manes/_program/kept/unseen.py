@@ -52,6 +52,8 @@ class Unseen:
     def _measure(self, value: Any) -> tuple[int, str]:
         if hasattr(value, "cache_info"):
             return sum(map(self._is_state, _singletons(value))), "a cached function has made it"
+        if hasattr(value, "qsize"):
+            return value.qsize(), "it is a queue"
         return len(value), "it is too large"
 
     def _is_state(self, value: object) -> bool:

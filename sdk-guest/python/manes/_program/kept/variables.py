@@ -80,7 +80,7 @@ class Variables:
                 self._hold(path, Fields(value, True), True)
         elif package in ("fastapi", "starlette") and "state" in vars(value):
             self._follow(path, {"state": value.state._state}, is_own)
-        elif package == "functools":
+        elif package in ("functools", "queue"):
             self._unseen.watch(path, value)
         elif package not in (*MACHINERY, "builtins", "sqlite3"):
             if kind.__module__ in self._modules or (is_own and package == "types"):

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from manes._program import activation, hooks
-from manes._program.own import calls, edits, for_langchain, functions, objects, rules
+from manes._program.own import calls, dispatched, edits, for_langchain, functions, objects, rules
 
 variable = objects.variable
 
@@ -21,6 +21,8 @@ def install(plan: dict[str, Any], texts: Mapping[str, str]) -> None:
     _functions[:] = plan["functions"]
     rules.names[:] = plan["rules"]
     rules.seen.update(plan["known"])
+    rules.plain.update(plan["plain"])
+    rules.written.update(plan["written"])
     rules.exact.update(plan["exact"])
     edits.install(sys.modules[__name__], texts, plan["edits"])
     hooks.after_import("langchain_core.tools", for_langchain.adapt)
@@ -39,9 +41,11 @@ def function(key: int) -> Callable[[Any], Any]:
 
 
 def _warn_of_idle_rules() -> None:
-    for rule in rules.names:
-        if not any(rules.cover([rule], name) for name in rules.seen) and rule not in rules.offered:
-            known = ", ".join(sorted(rules.seen)) or "none"
-            activation.warn_once(
-                f"the rule for own/{rule} has matched no tool of the program; its tools are: {known}"
-            )
+    known = rules.functions()
+    idle = [rule for rule in rules.names if not any(rules.cover([rule], name) for name in known)]
+    idle = [rule for rule in idle if rule not in rules.offered]
+    offered = dispatched.offered_elsewhere() if idle else []
+    for rule in idle:
+        if not any(rules.cover([rule], name) for name in offered):
+            listed = ", ".join(sorted(known)) or "none"
+            activation.warn_once(f"the rule for own/{rule} has matched no tool of the program; its tools are: {listed}")
