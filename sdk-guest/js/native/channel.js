@@ -75,5 +75,5 @@ export function listen(handle) {
 /** @param {boolean} isWaiting Whether Node has to stay alive for an answer. */
 export const keepAlive = (isWaiting) => void socket[isWaiting ? 'ref' : 'unref']();
 
-/** @type {{ event: object, attempt: number, seed: string, time: number, env: Record<string, string>, config: Record<string, string>, real_random: boolean }} */
+/** @type {{ event: object, attempt: number, seed: string, time: number, env: Record<string, string>, config: Record<string, string>, real_random: boolean, credentials?: string[] }} */
 export const turn = receive();

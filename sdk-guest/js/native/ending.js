@@ -9,6 +9,7 @@ import { activation, warnOnce } from '../program/activation.js';
 import { lastSteps } from '../program/ending.js';
 import { described, failureOf } from '../program/failure.js';
 import { hasStored } from '../program/frameworks/stored.js';
+import { offeredElsewhere } from '../program/own/dispatched.js';
 import { warnOfIdleRules } from '../program/own/names.js';
 import { draftOf } from '../program/result.js';
 import { reviewScript } from '../program/script.js';
@@ -98,7 +99,7 @@ export class Ending {
       }
       if (this.prints) reviewScript(this.event, this.#draft.data, this.exports, hasStored());
       warnOfLostTurns();
-      warnOfIdleRules();
+      warnOfIdleRules(offeredElsewhere);
       this.report('ok', [sent({ ...this.#draft, extensions: activation.extensions ?? {} })]);
     } catch (error) {
       this.report('err', failureOf(error));

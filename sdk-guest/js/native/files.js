@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { activation, warnOnce } from '../program/activation.js';
+import { concealed, hasCredential } from '../program/credentials.js';
 import { atEnd } from '../program/ending.js';
 import { load, store } from '../program/frameworks/stored.js';
 import { keptPrefix } from '../program/lending.js';
@@ -81,7 +82,7 @@ export function continueFiles(granted) {
     const kept = [
       ...changed.map((path) => [
         path,
-        readFileSync(fileAt(path), 'base64'),
+        contentOf(fileAt(path)),
         (lstatSync(fileAt(path)).mode & 0o100) > 0,
         Math.round(lstatSync(fileAt(path)).mtimeMs),
       ]),
@@ -90,6 +91,15 @@ export function continueFiles(granted) {
     if (JSON.stringify(kept) !== JSON.stringify(stored)) store(prefix, kept);
   });
   watchWrites();
+}
+
+/** @param {string} file */
+function contentOf(file) {
+  const data = readFileSync(file);
+  // A changed log of SQLite would fail its checksums, and so lose its rows.
+  if (file.endsWith('-wal') && hasCredential(data))
+    throw new Error(`${file} contains a credential of \`env\`; close the database before the turn ends`);
+  return concealed(data).toString('base64');
 }
 
 /** A terminal chat must not repeat a turn that has written a file. */

@@ -1,5 +1,6 @@
-// Importing this module puts the clock and the random values of the turn in place.
+// Importing this module puts the clock, the random values and the credentials of the turn in place.
 
+import { credentials } from '../program/credentials.js';
 import { turn } from './channel.js';
 import { holdClock } from './clock.js';
 import { followTasks } from './moments.js';
@@ -8,3 +9,4 @@ import { seedRandom } from './random.js';
 followTasks(turn.time);
 holdClock();
 seedRandom(turn.seed, turn.real_random);
+credentials.push(...(turn.credentials ?? []).filter(Boolean));

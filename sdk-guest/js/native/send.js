@@ -8,6 +8,7 @@ import { answerOfServer } from '../program/mcp/http.js';
 import { answerOfModel, refusal } from '../program/models.js';
 import { checkReferences } from '../program/references.js';
 import { HOST_HEADERS, without } from '../program/web/redirects.js';
+import { forHost, forNode } from './header.js';
 import { Response as Answer } from './layer/messages.js';
 import { abandon, whenEnded } from './requests.js';
 import { askServer, serverAt } from './servers.js';
@@ -39,11 +40,15 @@ export async function send(outgoing, signal) {
 
 /** @type {(outgoing: Outgoing) => Answer} */
 export function sendBlocking(outgoing) {
-  /** @type {(route: import('../program/routes.js').Route, model: string, request: any) => any} */
-  function ask({ format, betas, body, type, encode }, model, { headers }) {
+  /** @type {(judged: import('../program/own/dispatched.js').Judged, model: string, request: any) => any} */
+  function ask(judged, model, { headers }) {
+    const { format, betas, type, encode } = judged.route;
     try {
-      const text = call(relay.finish, relay.start({ model, format, betas, body }));
-      return new Answer(encode(text), { headers: { 'content-type': type } });
+      for (let whole = ''; ; ) {
+        const { text, isLast } = judged.passed(call(relay.finish, relay.start({ model, format, betas, body: judged.body() })));
+        whole += text;
+        if (isLast) return new Answer(encode(whole), { headers: { 'content-type': type } });
+      }
     } catch (error) {
       if (error instanceof CallError) return refusal(error, headers);
       throw error;
@@ -57,14 +62,14 @@ export function sendBlocking(outgoing) {
 /** @type {(outgoing: Outgoing) => any} */
 function startPlain(outgoing) {
   checkReferences(/** @type {any} */ (outgoing), outgoing.body);
-  return http.start({ ...outgoing, headers: without([...outgoing.headers], HOST_HEADERS) });
+  return http.start({ ...outgoing, headers: without([...outgoing.headers], HOST_HEADERS).map(forHost) });
 }
 
 /** @type {(id: number) => Answer} */
 function finishPlain(id) {
   try {
-    const { body, ...rest } = call(http.finish, id);
-    return new Answer(body, rest);
+    const { body, status, headers } = call(http.finish, id);
+    return new Answer(body, { status, headers: headers.map(forNode) });
   } catch (/** @type {any} */ cause) {
     throw new TypeError(`fetch failed: ${cause.message}`, { cause });
   }

@@ -36,62 +36,31 @@ export function answerOfModel(request, content, ask = askModel) {
   let onEmbeddings;
   if (route && !(routes.mayBePlain(route) && hasGrantedKey(request))) {
     const model = routes.modelOf(route);
-    if (model !== undefined) return askUnderRules(route, model, request, ask);
+    if (model !== undefined) return ask(new dispatched.Judged(route), model, request);
     warnOnce((onEmbeddings = routes.adviceOnEmbeddings(route)));
   }
-  const onKeys = withholdPlaceholder(request, content);
-  if (!onKeys) return undefined;
-  const message = onEmbeddings ?? onKeys;
+  const why = dispatched.objection(url, content) ?? withholdPlaceholder(request, content);
+  if (!why) return undefined;
+  const message = onEmbeddings ?? why;
   // A framework would show the error only to the model.
   warnOnce(message);
   return refusal({ code: 'denied', message }, headers);
 }
 
 /**
- * Asks until an answer has no call that the rules refuse, or has others beside it. It blocks if `ask` does.
- *
- * @param {routes.Route} route
- * @param {string} model
- * @param {Request} request
- * @param {typeof askModel} ask
- * @returns {Promise<Response> | Response}
- */
-function askUnderRules(route, model, request, ask) {
-  const completed = dispatched.completed(route);
-  if (!dispatched.needsJudging(route)) return ask(completed, model, request);
-  let heard = '';
-
-  /** @param {Response} response */
-  function judge(response) {
-    if (response.status !== 200) return response;
-    try {
-      const text = dispatched.judged(route, heard);
-      if (text === null) return askUnderRules(route, model, request, ask);
-      if (route.format === 'responses') rememberAnswer(text, route.isStreamed);
-      return answer(route.encode(text), route.type);
-    } catch (error) {
-      if (error instanceof CallError) return refusal(error, request.headers);
-      throw error;
-    }
-  }
-
-  const asked = ask({ ...dispatched.whole(completed), encode: (text) => (heard = text) }, model, request);
-  return asked instanceof Promise ? asked.then(judge) : judge(asked);
-}
-
-/**
  * Sends a request. The response comes with the first piece, so that an early error has its status.
  *
- * @param {routes.Route} route
+ * @param {dispatched.Judged} judged
  * @param {string} model
  * @param {Request} request
  * @returns {Promise<Response>}
  */
-const askModel = (route, model, { headers, signal }) =>
+const askModel = (judged, model, { headers, signal }) =>
   new Promise((resolve, reject) => {
-    const { format, betas, body, isStreamed, type, encode } = route;
-    routes.noteUse(route, model);
-    const id = relay.start({ model, format, betas, body });
+    const { format, betas, isStreamed, type, encode } = judged.route;
+    routes.noteUse(judged.route, model);
+    /** @type {any} */
+    let id;
     /** @type {ReadableStreamDefaultController<Uint8Array> | undefined} */
     let stream;
 
@@ -126,8 +95,10 @@ const askModel = (route, model, { headers, signal }) =>
       unwatch(id);
       release();
       try {
-        deliver(call(relay.finish, id));
-        stream?.close();
+        const { text, isLast } = judged.passed(call(relay.finish, id));
+        if (text || isLast) deliver(text);
+        if (isLast) stream?.close();
+        else send();
       } catch (error) {
         if (!(error instanceof CallError)) throw error;
         if (error.code === 'unavailable') outages.push(error);
@@ -136,8 +107,13 @@ const askModel = (route, model, { headers, signal }) =>
       }
     }
 
-    signal.addEventListener('abort', abort);
-    watch(id, report, true);
+    function send() {
+      id = relay.start({ model, format, betas, body: judged.body() });
+      signal.addEventListener('abort', abort);
+      watch(id, report, true);
+    }
+
+    send();
   });
 
 /** @type {(body: string | Uint8Array | ReadableStream, type: string) => Response} */

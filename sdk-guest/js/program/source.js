@@ -18,7 +18,7 @@ import { rememberMatches } from './matches.js';
  * @property {Record<string, number[]>} [omitted] For each folder that it knows, the digests of the names that it lacks there.
  * @property {boolean} [readsLastMatch] Whether its code names a property such as `RegExp.$1`.
  * @property {string[]} dotenv The names of the variables in the project's `.env`.
- * @property {{ rules: string[], functions: string[], unwrapped?: string[], outside: string[], advice?: string }} own The names in its `own/` rules, the plain functions with a rule, the exact names that are no such function, the functions outside, and what else could be there.
+ * @property {{ rules: string[], functions: string[], unwrapped?: string[], written?: string[], outside: string[], advice?: string }} own The names in its `own/` rules, the plain functions with a rule, the exact names that are not outside, those of them in written schemas, the functions outside, and what else could be there.
  * @property {boolean} [usesMemory] Whether it keeps its state itself, so that nothing is lent to it.
  * @property {boolean} [isNative] Whether it runs in Node instead of the sandbox.
  * @property {Array<{ path: string, real: string }>} [neighbours] The other packages of its workspace whose files a native program has.

@@ -1,4 +1,4 @@
-// Rules for the tools that a program dispatches by itself, with a host that refuses amounts above 50.
+// The SDK's part in judging a model's calls. The host's tests cover the judge itself.
 
 import assert from 'node:assert/strict';
 import { register } from 'node:module';
@@ -7,70 +7,53 @@ import { mock } from '../testing.js';
 
 register('./program/hooks.js', import.meta.url);
 const { program } = await import('../program/source.js');
-const { claim, completed, judged, needsJudging } = await import('../program/own/dispatched.js');
+const { Judged } = await import('../program/own/dispatched.js');
 program.own.unwrapped = ['pay'];
 
-/** @type {(kind: string, body: object) => any} */
-const request = (kind, body) => ({ kind, format: kind, body: JSON.stringify(body) });
+const END = 'data: call\n\n: manes {"name":"pay"}\n\n';
 
-/** @type {(route: any, amounts: Record<string, number>, refused?: object[]) => object[]} Lets the model pay, and returns the list of reported results. */
-function pay(route, amounts, refused = []) {
-  const calls = Object.entries(amounts).map(([id, amount], place) => ({
-    id,
-    place,
-    name: 'pay',
-    arguments: JSON.stringify({ amount }),
-  }));
-  /** @type {object[]} */
-  const results = [];
+/** @type {any} */
+const route = { kind: 'chat', body: '{"tools":[{"name":"pay"}]}', isStreamed: true };
+
+/** @type {(...steps: object[]) => any[]} Lets the judge give these answers, and returns the list of its questions. */
+function plan(...steps) {
+  /** @type {any[]} */
+  const questions = [];
   /** @type {(name: string, given: any) => any} */
   function call(name, given) {
-    if (name === 'own/:answer')
-      return { data: { calls, answer: 'judged', refused: JSON.stringify(refused) } };
-    if (name === 'own/pay')
-      return given.amount > 50
-        ? 'denied'
-        : { data: { call: `k${given.amount}`, arguments: given } };
-    results.push(given);
-    return given.text;
+    if (name !== 'own/:answer') return 'denied';
+    questions.push(given);
+    return { data: steps.shift() };
   }
   mock('manes/tools', { call });
-  assert.ok(needsJudging(route));
-  assert.equal(judged(route, '"pay"'), 'judged');
-  return results;
+  return questions;
 }
 
-test('a call is judged although the request offers no tool, and its failure is reported once', () => {
-  const results = pay(request('messages', { messages: ['one'] }), { a: 1 });
-  const messages = ['one', { content: [{ tool_use_id: 'a', content: 'no', is_error: true }] }];
-  completed(request('messages', { messages }));
-  completed(request('messages', { messages }));
-  assert.deepEqual(results, [{ call: 'k1', text: 'no', failed: true }]);
+test('an answer without a ruled call needs no judge, and comes in pieces if a function has the name', () => {
+  const questions = plan();
+  assert.equal(JSON.parse(new Judged(route).body()).$judged, 'whole');
+  program.own.functions = ['pay'];
+  const judged = new Judged(route);
+  assert.equal(JSON.parse(judged.body()).$judged, 'pieces');
+  assert.deepEqual(judged.passed('data: b\n\n: manes {}\n\n'), { text: 'data: b\n\n', isLast: true });
+  assert.deepEqual(questions, []);
 });
 
-test('a late wrapper can claim only the allowed call, and only once', () => {
-  pay(request('chat', { messages: ['two'] }), { b: 2 });
-  const keys = [3, 2, 2].map((amount) => claim('pay', { amount })?.call);
-  assert.deepEqual(keys, [undefined, 'k2', undefined]);
+test('a request is repeated with the state and the body of the judge', () => {
+  const questions = plan(
+    { next: 'call', calls: [['0', 'own/pay', '{}']] },
+    { next: 'repeat', text: '', held: 'h', state: 's' },
+    { next: 'send', body: '{"new":1}', differs: true, state: 's' },
+    { next: 'finish', text: 'judged' },
+  );
+  const judged = new Judged(route);
+  assert.deepEqual(judged.passed(END), { text: '', isLast: false });
+  assert.deepEqual(JSON.parse(judged.body()), { $judged: 'whole', new: 1 });
+  assert.deepEqual(judged.passed('data: b\n\n: manes {}\n\n'), { text: 'judged', isLast: true });
+  assert.deepEqual([questions[1].replies[0].text, questions[2].state, questions[3].held], ['denied', 's', 'h']);
 });
 
-test('a refusal goes beside the allowed call, and a stored answer gets only its result', () => {
-  const [call, refusal] = [{ call_id: 'd' }, { call_id: 'd', output: 'denied' }];
-  pay(request('responses', { input: 'three' }), { c: 4, d: 99 }, [call, refusal]);
-  const input = [{ call_id: 'c', output: 'paid' }];
-  const sent = (more = {}) => JSON.parse(completed(request('responses', { input, ...more })).body);
-  assert.deepEqual(sent().input, [call, refusal, ...input]);
-  assert.deepEqual(sent({ previous_response_id: 'r' }).input, [refusal, ...input]);
-});
-
-test('results without ids are matched in their order, and only in their conversation', () => {
-  const results = pay(request('gemini', { contents: ['four'] }), { e: 5, f: 6 });
-  const parts = ['x', 'y'].map((response) => ({ functionResponse: { name: 'pay', response } }));
-  completed(request('gemini', { contents: ['other', { parts }] }));
-  assert.equal(results.length, 0);
-  completed(request('gemini', { contents: ['four', { parts }] }));
-  assert.deepEqual(results, [
-    { call: 'k5', text: 'x', failed: false },
-    { call: 'k6', text: 'y', failed: false },
-  ]);
+test('the judge can fail a request', () => {
+  plan({ next: 'deny', text: 'too often' });
+  assert.throws(() => new Judged(route).passed(END), /too often/);
 });

@@ -159,8 +159,7 @@ export function entriesOf(modules) {
         ...entry
       } = offer;
       const rivals = ranked.filter(({ rank }) => rank === offer.rank);
-      const isWeak = offer.rank >= (offer.about === FUNCTION ? RANK.held : RANK.demo);
-      if (isWeak && ranked.some(({ rank }) => rank < offer.rank)) entry.is_unlikely = true;
+      if (offer.rank >= DOUBT && ranked.some(({ rank }) => rank < offer.rank)) entry.is_unlikely = true;
       return { ...entry, rank: offer.rank * STEPS + stepOf(offer, rivals) };
     })
     .sort((one, other) => one.rank - other.rank);

@@ -15,7 +15,7 @@ import { declaredBy, exportsOf, originOf, valueOf } from './names.js';
 import { appServedBy } from './routes.js';
 import { asksLines } from './scripts.js';
 import { serversOf } from './servers.js';
-import { keptBy } from './state.js';
+import { changedBy, keptBy } from './state.js';
 import { dotted, isCall, isMember, isReference, keyOf, specifierOf, textOf } from './syntax.js';
 
 /** @typedef {import('./syntax.js').Node} Node */
@@ -62,6 +62,7 @@ export function needsOf(main, name) {
       names.includes('MemorySaver') ||
       packages.includes('@mastra/memory'),
     keep: keptBy(modules, names, name),
+    changed: changedBy(modules),
     uses_store: names.some(
       (one) =>
         one === 'workingMemory' ||

@@ -24,13 +24,13 @@ function targetOf(node) {
   return isCall(node) && CHANGING.test(keyOf(node.callee) ?? '') ? node.callee.object : undefined;
 }
 
-/** @type {(module: import('./modules.js').Module) => boolean} Whether a function changes a collection of the module, or an object's conversation. */
-function hasState({ nodes }) {
+/** @type {(module: import('./modules.js').Module) => Node[]} Returns the nodes in functions that change a collection of the module, or an object's conversation. */
+function changesIn({ nodes }) {
   const declared = new Map(nodes[0]?.body.flatMap(declaredBy));
   /** @type {(value: Node) => boolean} */
   const isCollection = (value) =>
     /^(Array|Object)Expression$/.test(value?.type) || /^(Map|Set)$/.test(value?.callee?.name);
-  return nodes.some((node) => {
+  return nodes.filter((node) => {
     const target = targetOf(node);
     if (target?.object?.type === 'ThisExpression')
       return OF_CONVERSATION.test(keyOf(target) ?? target.property.id?.name);
@@ -58,6 +58,14 @@ export function keptBy(modules, names, entry) {
   const hasVariables =
     entry === '__main__' && !appServedBy(modules[0])
       ? isChat
-      : modules.some(hasState) || names.some((name) => HISTORIES.test(name));
+      : modules.flatMap(changesIn).length > 0 || names.some((name) => HISTORIES.test(name));
   return [...(hasVariables ? ['variables'] : []), ...(hasFiles ? ['files'] : [])];
+}
+
+/** @type {(modules: import('./modules.js').Module[]) => string[]} Returns the names of the lasting variables that a turn seems to change. */
+export function changedBy(modules) {
+  const ofChats = modules.flatMap(({ nodes }) => nodes.flatMap((node) => targetOf(node) ?? []));
+  const names = (/** @type {Node[]} */ targets) => targets.map((target) => keyOf(target) ?? dotted(target));
+  const lasting = names(modules.flatMap(changesIn).map(targetOf));
+  return [...new Set([...names(ofChats).filter((name) => OF_CONVERSATION.test(name)), ...lasting])].filter(Boolean);
 }

@@ -70,9 +70,10 @@ async function examine(tools, source, rules, names) {
   // A dynamic process gets the calls of all unknown names, because it may have a toolkit.
   const judgesAnswers = !division?.plan.dynamic;
   const unwrapped = rules.filter(
-    (rule) => !rule.includes('*') && ![...moved, ...functions].some(({ name }) => name === rule),
+    (rule) => !rule.includes('*') && !moved.some(({ name }) => name === rule),
   );
   const dispatched = inside.flatMap(({ nodes }) => nodes).flatMap((node) => dispatchedName(node, unwrapped) ?? []);
+  const written = inside.flatMap(({ nodes }) => nodes).flatMap((node) => dispatchedName(node, []) ?? []);
   return {
     forHost: {
       tools: [...listed(moved, true), ...listed([...staying, ...functions], false)],
@@ -84,6 +85,7 @@ async function examine(tools, source, rules, names) {
       rules,
       functions: functions.map(({ name }) => name),
       unwrapped: judgesAnswers ? unwrapped : [],
+      written: unwrapped.filter((name) => written.includes(name)),
       outside: division?.plan.signatures.map(({ name }) => name) ?? [],
       advice: adviceFor(main, named),
     },

@@ -3,6 +3,7 @@
 
 import { put, remove, scan } from '../../memory.js';
 import { activation, warnOnce } from '../activation.js';
+import { concealedInJson } from '../credentials.js';
 
 /** A character takes at most six bytes in JSON, and an entry has 256 KiB. */
 const PART = 40_000;
@@ -48,7 +49,7 @@ export function load(prefix) {
  * @param {unknown} value Undefined removes all entries.
  */
 export function store(prefix, value) {
-  const text = JSON.stringify(value) ?? '';
+  const text = concealedInJson(JSON.stringify(value) ?? '');
   if (lacksThread(prefix)) {
     seen.set(prefix, { parts: text ? [text] : [] });
     return;

@@ -176,8 +176,8 @@ function warnOfGrowth() {
       ) ?? [];
     if (!path) return;
     warnOnce(
-      `the program forgets what it has added to \`${path}\`; to keep it for the thread, ` +
-        'add `keep = ["variables"]` and `memory = ["thread/*"]`',
+      `the program forgets what it has added to \`${path}\`; ` +
+        'pass the conversation with `"{history}"` in `input`, or add `keep = ["variables"]`, each with `memory = ["thread/*"]`',
     );
   });
 }

@@ -1,211 +1,116 @@
-// Rules for the tools that a program dispatches by itself, so that no wrapper surrounds their code.
+// Passes a model's calls by the host's judge, before the program gets them.
 //
-// Their calls are judged in the model's answer, before the program gets it, and their results are read
-// from a later request. The host's step `own/:answer` knows the formats of answers.
+// The judge knows the formats. It answers the step `own/:answer`, and names the calls of the host that it needs.
 
 import { CallError } from '../../errors.js';
-import { isRecord, isSame, summaryOf } from '../../outside/values.js';
 import { call } from '../../tools.js';
 import { isForEmbeddings } from '../routes.js';
 import { program } from '../source.js';
 import { offeredNames, seenNames } from './names.js';
-import { asRecorded } from './recorded.js';
-import { noteChange, withNote } from './telling.js';
 
 /** @typedef {import('../routes.js').Route} Route */
-/** @typedef {{ refusal?: string, arguments?: object }} Verdict */
 
-/**
- * A call that the program has received.
- *
- * @typedef {object} Allowed
- * @property {string} name
- * @property {string | null} id The model's id for it.
- * @property {string} key The host's id for it.
- * @property {object} arguments
- * @property {any[]} before The conversation before it.
- * @property {string} note
- * @property {{ recorded: string, own: string }} [texts] The text of its result in the record, and in this run.
- */
+/** Begins what the host appends to a streamed answer for its judge. */
+const MARK = '\n: manes ';
 
-/**
- * The messages about the refused calls of one answer, which the program never sees.
- *
- * @typedef {object} Refused
- * @property {any[]} messages
- * @property {any[]} before
- * @property {string} [sibling] The id of another call in that answer, which the program has received.
- */
+/** @type {string | null} What the judge has to remember. In a native program, the host keeps that. */
+let state = null;
 
-/** A request fails once the model has answered it this often with only refused calls. */
-const REFUSALS_MAX = 5;
-const IDS = ['call_id', 'toolUseId', 'tool_call_id', 'tool_use_id'];
-const RESULTS = ['content', 'output', 'response'];
-/** The fields from which a model can learn of tools. */
-const SOURCES =
-  'cachedContent conversation functions previous_response_id prompt toolConfig tools'.split(' ');
+const hasState = () => state !== null || program.isNative;
 
-/** @type {Allowed[]} */
-const allowed = [];
-/** @type {Refused[]} */
-const refused = [];
+/** Returns the names whose calls are judged in the model's answers. A tool with a written schema may have other code than a seen one. */
+const judgedNames = () =>
+  (program.own.unwrapped ?? []).filter((name) => !seenNames.has(name) || program.own.written?.includes(name));
 
-/** @type {(value: any) => any[]} */
-const objectsIn = (value) =>
-  typeof value === 'object' && value ? [value, ...Object.values(value).flatMap(objectsIn)] : [];
+/** @type {(name: string) => boolean} */
+const hasFunction = (name) => seenNames.has(name) || program.own.functions.includes(name);
 
-/** @type {(route: Route) => string} */
-const fieldOf = ({ kind }) => ({ gemini: 'contents', responses: 'input' })[kind] ?? 'messages';
+/** @type {(text: string) => string[]} Returns the judged names in a text for which no code asks the host. */
+const unguardedIn = (text) => judgedNames().filter((name) => !hasFunction(name) && text.includes(`"${name}"`));
 
-/** @type {(route: Route, body: any) => any[]} */
-function historyOf(route, body) {
-  const given = body[fieldOf(route)] ?? [];
-  return typeof given === 'string' ? [{ role: 'user', content: given }] : [given].flat();
-}
-
-/** Returns the names whose rules no wrapper applies. */
-const unwrapped = () => (program.own.unwrapped ?? []).filter((name) => !seenNames.has(name));
-
-/** @type {(route: Route) => boolean} True if the answer could call such a tool. */
-export function needsJudging(route) {
-  if (unwrapped().length === 0 || isForEmbeddings(route)) return false;
-  const body = JSON.parse(route.body);
-  const mentioned = unwrapped().filter((name) => route.body.includes(`"${name}"`));
-  const sources = SOURCES.flatMap((field) => body[field] ?? []);
-  for (const { name, type } of objectsIn(sources))
-    if (mentioned.includes(name) && type !== 'custom') offeredNames.add(name);
-  // A model can also call a tool that this request does not offer.
-  return !route.isStreamed || sources.length + mentioned.length > 0;
-}
-
-/**
- * Hands an allowed call to the wrapper of a tool that the program has created only afterwards.
- *
- * @type {(name: string, given: object) => import('./exchange.js').Reply | undefined}
- */
-export function claim(name, given) {
-  const place = allowed.findIndex(
-    (one) => one.name === name && !one.texts && isSame({ ...given, ...one.arguments }, given),
-  );
-  if (place < 0) return undefined;
-  const [{ key, note }] = allowed.splice(place, 1);
-  if (note) noteChange(name, given);
-  return { name, call: key, inside: true, changes: {} };
-}
-
-/** @type {(route: Route) => Route} Returns the request for an answer in one piece. */
-export function whole(route) {
-  if (!route.isStreamed) return route;
-  const body = { ...JSON.parse(route.body), stream: undefined, stream_options: undefined };
-  return { ...route, body: JSON.stringify(body), isStreamed: false };
-}
-
-/** @type {(route: Route, answer: string) => string | null} Returns the answer as the program may see it, or null if the model has to answer again. */
-export function judged(route, answer) {
-  const [names, stream] = [unwrapped(), route.isStreamed];
-  if (!stream && !names.some((name) => answer.includes(`"${name}"`))) return answer;
-  const body = JSON.parse(route.body);
-  const history = historyOf(route, body);
-  const format = route.kind === 'invoke' ? 'messages' : route.kind;
-  const usage = Boolean(body.stream_options?.include_usage);
-  /** @type {Record<number, Verdict>} */
-  const verdicts = {};
-  /** @type {() => any} */
-  const ask = () => call('own/:answer', { format, answer, stream, usage, verdicts }).data;
-  const first = ask();
-  for (const each of first.calls) {
-    const verdict = names.includes(each.name) && judge(each, history);
-    if (verdict) verdicts[each.place] = verdict;
-  }
-  const [some] = Object.values(verdicts);
-  if (!some) return first.answer;
-  const last = ask();
-  const sibling = last.calls.find((/** @type {any} */ { place }) => !verdicts[place]?.refusal)?.id;
-  refused.push({ messages: JSON.parse(last.refused), before: history, sibling });
-  if (!last.answer && refused.filter(({ before }) => isSame(before, history)).length >= REFUSALS_MAX)
-    throw new CallError('denied', `the model keeps making calls that are refused: ${some.refusal}`);
-  return last.answer;
-}
-
-/** @type {(asked: { name: string, id: string | null, arguments: string }, before: any[]) => Verdict | undefined} */
-function judge({ name, id, arguments: written }, before) {
-  offeredNames.add(name);
-  try {
-    const given = JSON.parse(written);
-    if (!isRecord(given)) return { refusal: 'invalid: the arguments must be a JSON object' };
+/** @type {(question: object) => any} */
+function ask(question) {
+  /** @type {Record<string, object>} */
+  const replies = {};
+  for (;;) {
     /** @type {any} */
-    const { text, data } = call(`own/${name}`, given);
-    if (!data) return { refusal: text };
-    const note = isSame(given, data.arguments)
-      ? ''
-      : `A person has changed the arguments of ${name} to ${JSON.stringify(data.arguments)}.`;
-    allowed.push({ name, id, key: data.call, arguments: data.arguments, before, note });
-    return note ? { arguments: data.arguments } : undefined;
+    const step = call('own/:answer', { ...question, replies, state }).data;
+    state = step.state ?? null;
+    if (step.next !== 'call') return step;
+    for (const [key, tool, given] of step.calls) replies[key] = replyOf(tool, given);
+  }
+}
+
+/** @type {(tool: string, given: string) => object} */
+function replyOf(tool, given) {
+  try {
+    return call(tool, JSON.parse(given));
   } catch (error) {
-    if (error instanceof SyntaxError) return { refusal: `invalid: ${error.message}` };
-    if (error instanceof CallError) return { refusal: `${error.code}: ${error.message}` };
+    if (error instanceof CallError) return { text: `${error.code}: ${error.message}` };
     throw error;
   }
 }
 
-/** @type {(route: Route) => Route} Reports the results in a request, and adds what rules and people have done. */
-export function completed(route) {
-  if (allowed.length + refused.length === 0 || isForEmbeddings(route)) return route;
-  const body = JSON.parse(route.body);
-  const history = historyOf(route, body);
-  const due = refused.flatMap((each) => insertionOf(each, route, body) ?? []);
-  const taken = new Set();
-  for (const each of allowed) {
-    const result = resultsOf(each, history).find((one) => !taken.has(one));
-    if (!result) continue;
-    taken.add(result);
-    report(each, result, String(RESULTS.find((field) => field in result)));
+/** A request to a model, which is repeated while the answer has only refused calls. */
+export class Judged {
+  /** @param {Route} route */
+  constructor(route) {
+    this.route = route;
+    this.names = isForEmbeddings(route) ? [] : judgedNames();
+    this.isActive = !isForEmbeddings(route) && (this.names.length > 0 || state !== null);
+    this.differs = false;
+    /** @type {string | null} */
+    this.held = null;
+    for (const name of this.names) if (route.body.includes(`"${name}"`)) offeredNames.add(name);
   }
-  if (due.length + taken.size === 0) return route;
-  due.sort((one, other) => one.place - other.place);
-  for (const { place, messages } of due.reverse()) history.splice(place, 0, ...messages);
-  return { ...route, body: JSON.stringify({ ...body, [fieldOf(route)]: history }) };
+
+  /** Returns the body to send. */
+  body() {
+    if (!this.isActive) return this.route.body;
+    const step = hasState() ? this.ask() : {};
+    const body = step.body ?? this.route.body;
+    this.differs = Boolean(step.differs);
+    const mode = this.differs || unguardedIn(body).length > 0 ? 'whole' : 'pieces';
+    return this.route.isStreamed ? body.replace('{', () => `{"$judged":"${mode}",`) : body;
+  }
+
+  /** @type {(answer: string) => { text: string, isLast: boolean }} Takes the end of an answer, and returns what the program may see. */
+  passed(answer) {
+    const at = this.isActive ? answer.lastIndexOf(MARK) : -1;
+    if (!this.differs && !this.names.some((name) => answer.includes(`"${name}`, at)))
+      return { text: at < 0 ? answer : answer.slice(0, at + 1), isLast: true };
+    const { next, text, held } = this.ask(answer);
+    if (next === 'deny') throw new CallError('denied', text);
+    this.held = held;
+    return { text, isLast: next !== 'repeat' };
+  }
+
+  /** @type {(answer?: string) => any} */
+  ask(answer) {
+    const { route, names, held } = this;
+    return ask({ format: route.kind, request: route.body, answer, held, names, functions: names.filter(hasFunction) });
+  }
 }
 
-/** @type {(calls: Refused, route: Route, body: any) => { place: number, messages: any[] } | undefined} */
-function insertionOf({ messages, before, sibling }, route, body) {
-  const history = historyOf(route, body);
-  if (isSame(before, history.slice(0, before.length))) return { place: before.length, messages };
-  const find = route.kind === 'responses' ? 'findLastIndex' : 'findIndex';
-  const place = history[find]((one) => sibling && JSON.stringify(one).includes(`"${sibling}"`));
-  if (place < 0) return undefined;
-  // A provider that has stored the answer lacks only the results.
-  const isStored = body.previous_response_id || body.conversation;
-  return { place, messages: messages.filter((one) => 'output' in one || !isStored) };
+/**
+ * Returns the host's reply to a call that it has already allowed in a model's answer.
+ *
+ * @type {(name: string, given: object) => import('./exchange.js').Reply | undefined}
+ */
+export function claim(name, given) {
+  const key = program.own.unwrapped?.includes(name) && hasState() && ask({ claim: { name, arguments: given } }).call;
+  return key ? { name, call: key, inside: true, changes: {} } : undefined;
 }
 
-/** @type {(asked: Allowed, history: any[]) => any[]} */
-function resultsOf({ id, name, before }, history) {
-  const start = before.length;
-  const isContinued = isSame(history[start - 1], before.at(-1));
-  /** @type {(one: any) => unknown} */
-  const hasId = (one) => id && IDS.some((field) => one[field] === id);
-  /** @type {(one: any) => boolean} Gemini and `functions` know a result only by its name. */
-  const isNamed = (one) => one.name === name && ('response' in one || one.role === 'function');
-  return [
-    ...objectsIn(history.slice(start)).filter((one) => hasId(one) || (isContinued && isNamed(one))),
-    // A program may have shortened its conversation.
-    ...objectsIn(history.slice(0, start)).filter(hasId),
-  ].filter((one) => RESULTS.some((field) => field in one));
+/** @type {(url: string, content: string | Uint8Array) => string | undefined} Says why a request for no model of the host must not be sent. */
+export function objection(url, content) {
+  if (judgedNames().every(hasFunction)) return undefined;
+  const request = typeof content === 'string' ? content : new TextDecoder().decode(content);
+  const names = unguardedIn(request);
+  const why = names.length > 0 && ask({ plain: url, request, names }).text;
+  if (why) for (const name of names) offeredNames.add(name);
+  return why || undefined;
 }
 
-/** @type {(asked: Allowed, holder: any, field: string) => void} */
-function report(asked, holder, field) {
-  const isError = String(Object.keys(holder.response ?? {})) === 'error';
-  const failed = isError || holder.is_error === true || holder.status === 'error';
-  const inner = ['text', 'json'].find((key) => holder[field]?.[0]?.[key] !== undefined);
-  if (inner) [holder, field] = [holder[field][0], inner];
-  const text = summaryOf(holder[field]);
-  asked.texts ??= {
-    recorded: call(`own/${asked.name}:result`, { call: asked.key, text, failed }).text,
-    own: text,
-  };
-  if (program.isNative && text === asked.texts.own)
-    holder[field] = asRecorded(holder[field], asked.texts.recorded);
-  if (asked.note && !Array.isArray(holder[field])) holder[field] = withNote(holder[field], asked.note);
-}
+/** @type {() => string[]} Returns the ruled names that a subprocess has offered to a model. */
+export const offeredElsewhere = () => ask({ offered: true }).offered;

@@ -1,6 +1,7 @@
 // `__manes.own`: what the code from `build/tools` calls.
 
 import { dataFields } from '../../outside/values.js';
+import { claim } from './dispatched.js';
 import { exchange, resultOf } from './exchange.js';
 
 export { errorClass } from './exceptions.js';
@@ -18,6 +19,7 @@ export const tryProcess = () => exchange(':describe', {});
  * @param {(allowed: object) => unknown} body
  */
 export function guarded(name, given, body) {
-  const reply = exchange(name, dataFields(given));
+  const data = dataFields(given);
+  const reply = claim(name, data) ?? exchange(name, data);
   return resultOf(reply, () => body({ ...given, ...reply.changes }));
 }

@@ -12,12 +12,11 @@ export const seenNames = new Set();
 /** @type {Set<string>} The tools whose calls are judged in the model's answers. */
 export const offeredNames = new Set();
 
-export function warnOfIdleRules() {
+/** @param {() => string[]} offeredElsewhere */
+export function warnOfIdleRules(offeredElsewhere = () => []) {
   const names = [...seenNames, ...program.own.functions];
-  for (const rule of program.own.rules) {
-    if (!offeredNames.has(rule) && !names.some((name) => covers(rule, name)))
-      warnOnce(
-        `the rule own/${rule} has matched no tool or function of the program in this run; check its name`,
-      );
-  }
+  const idle = program.own.rules.filter((rule) => !offeredNames.has(rule) && !names.some((name) => covers(rule, name)));
+  const offered = idle.length > 0 ? offeredElsewhere() : [];
+  for (const rule of idle.filter((one) => !offered.includes(one)))
+    warnOnce(`the rule own/${rule} has matched no tool or function of the program in this run; check its name`);
 }
