@@ -19,6 +19,7 @@ mod tests;
 mod usage;
 mod view;
 mod waits;
+mod withheld;
 
 pub use agents::{deployed, deployed_with, deployments};
 pub use conversation::conversation;
@@ -45,3 +46,4 @@ pub use subscriptions::Subscriptions;
 pub use usage::{SLOT_MIN, UsageCounter, UsageSums};
 pub use view::{flow_summary, flows, model_input, used, view};
 pub use waits::waits;
+pub use withheld::withheld_request;

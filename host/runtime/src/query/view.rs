@@ -492,7 +492,7 @@ fn call(entry: &Entry, body: CallBody, args: Option<Json>, begin: u64) -> CallVi
         .outcome
         .and_then(|bytes| Item::decode(&bytes).ok())
         .map(|item| item.to_json());
-    let envelope = &entry.envelope;
+    let (envelope, withheld) = (&entry.envelope, super::withheld_request(entry));
     CallView {
         call: envelope.call.unwrap_or_default(),
         parent: envelope.parent,
@@ -504,12 +504,12 @@ fn call(entry: &Entry, body: CallBody, args: Option<Json>, begin: u64) -> CallVi
             .map(|e| e.to_string())
             .unwrap_or_default(),
         rule: envelope.rule.clone().unwrap_or_default(),
-        denied: envelope.is_denied(),
+        denied: envelope.is_denied() || withheld.is_some(),
         status: envelope
             .call_status()
             .map_or("", CallStatus::name)
             .to_owned(),
-        denial: body.denied,
+        denial: body.denied.or(withheld),
         bytes: envelope.body.map(|body| body.length).unwrap_or_default(),
         args,
         said,

@@ -390,7 +390,9 @@ async fn outcome(
         let used = [query::used(&record), query::model_input(&record)];
         for attempt in &mut record.attempts {
             let calls = attempt.calls.iter();
-            let denied = calls.clone().filter(|call| call.envelope.is_denied());
+            let denied = calls.clone().filter(|call| {
+                call.envelope.is_denied() || query::withheld_request(call).is_some()
+            });
             let refused =
                 calls.filter(|call| call.body.as_deref().is_some_and(CallBody::is_refusal));
             attempt.calls = denied

@@ -147,3 +147,53 @@ fn a_secret_goes_only_into_its_parameter_and_its_reference_is_never_sent() {
             .contains("canary")
     );
 }
+
+#[test]
+fn a_refusal_because_of_a_secret_is_a_denial_even_if_the_agent_goes_on() {
+    let server = Mock::new(|_| Reply::json(200, "{}"));
+    let url = format!("http://{}/", server.address);
+    let desk = scripted(&format!(
+        "http = ['GET {url}']\nsecrets = ['s']\n[secret.s]\nenv = 'KEY'\nto = ['{url}']"
+    ));
+    let steps = json!([["http", "GET", format!("{url}?key=secret:s")]]);
+    let told = run(&desk, steps).env("KEY", "canary").ok().stderr;
+    assert!(
+        told.contains("denied") && told.contains("query = "),
+        "{told}"
+    );
+    let flow = crate::users::listed(&desk, "flows", "flow").pop().unwrap();
+    let suggest = manes(&desk, "grants suggest").arg(flow);
+    let told = suggest.env("KEY", "canary").ok().stderr;
+    assert!(
+        told.contains("query = ") && !told.contains("no call"),
+        "{told}"
+    );
+    assert!(server.requests().is_empty());
+}
+
+#[test]
+fn an_encoded_slash_needs_the_whole_server_and_meets_the_restrictions_of_both_readings() {
+    let server = Mock::new(|_| Reply::json(200, "{}"));
+    let url = format!("http://{}", server.address);
+    let desk = scripted(&format!(
+        "http = ['GET {url}/', 'DELETE {url}/open/']\n\
+         restrict = ['GET {url}/admin/keys never', 'GET {url}/x%2Fy never', 'GET {url}/users only if segment.2 = ada']"
+    ));
+    for (method, path, is_sent) in [
+        ("GET", "/projects/group%2Fapp", true),
+        ("GET", "/users/ada/a%2Fb", true),
+        ("GET", "/users/ada%2Fb", false),
+        ("GET", "/users%2Fbob", false),
+        ("GET", "/admin%2fkeys", false),
+        ("GET", "/x%2Fy", false),
+        ("GET", "/a/..%2Fadmin", false),
+        ("DELETE", "/open/a%2Fb", false),
+    ] {
+        let before = server.requests().len();
+        run(&desk, json!([["http", method, format!("{url}{path}")]])).run();
+        let sent = server.requests().split_off(before);
+        assert_eq!(sent.len(), usize::from(is_sent), "{path}");
+        assert!(sent.iter().all(|request| request.line.contains(path)));
+    }
+    replays(&desk);
+}

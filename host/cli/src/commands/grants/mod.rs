@@ -16,6 +16,7 @@ use manes_runtime::query::FlowRecord;
 use manes_runtime::replay::Replayer;
 use manes_server::replay;
 use manes_system::System;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// Shows or suggests grants, or explains a decision.
@@ -85,7 +86,13 @@ async fn suggest(global: &Global, args: &SuggestArgs) -> anyhow::Result<CommandE
     let mut calls = replayed.attempts.iter().flat_map(|attempt| &attempt.calls);
     // A replay runs no capability, so only the records show their calls.
     let mut recorded = record.attempts.iter().flat_map(|attempt| &attempt.calls);
-    let is_all_allowed = calls.all(|call| call.decision.is_allowed())
+    let withheld = BTreeSet::from_iter(
+        recorded
+            .clone()
+            .filter_map(manes_runtime::query::withheld_request),
+    );
+    let is_all_allowed = withheld.is_empty()
+        && calls.all(|call| call.decision.is_allowed())
         && !recorded.any(|call| call.envelope.is_denied());
     let suggested = grants::suggest(replayed, &reader, manifest.as_ref(), &subject)?;
     if global.json {
@@ -95,6 +102,9 @@ async fn suggest(global: &Global, args: &SuggestArgs) -> anyhow::Result<CommandE
         lines.for_each(|line| print_line!("{}", render::plain(line)));
         if suggested.complete {
             print_note!("these grants cover the calls of this flow; other events may need more");
+        }
+        for why in &withheld {
+            print_note!("denied: {}", render::plain(why));
         }
         if suggested.complete && is_all_allowed {
             print_note!("no call of this flow was denied");
