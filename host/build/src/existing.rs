@@ -2,12 +2,14 @@
 //!
 //! The SDK of each language parses the sources (`survey`). The other modules decide what is the same for all languages.
 
+mod adapter;
 mod models;
 mod secrecy;
 mod section;
 mod survey;
 mod variables;
 
+pub use adapter::write_adapter;
 pub use section::Draft;
 pub use survey::{Entry, Mode, Survey, Surveyor};
 

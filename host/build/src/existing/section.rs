@@ -6,7 +6,7 @@ use super::variables::{Secret, Variables};
 use crate::language::Language;
 use crate::sources::program::project_of;
 use manes_manifest::text::{line, list, table};
-use manes_manifest::{check_name, dotenv};
+use manes_manifest::{Kept, check_name, dotenv};
 use std::path::Path;
 
 /// The defaults suit small agents. A framework computes much longer, and programs sleep between their requests.
@@ -17,6 +17,9 @@ const NATIVE_LIMITS: &str = "# For each event: ten minutes without the waits for
 /// The draft keeps `openai`, which takes both formats at OpenAI's own address. Only the user knows what another server takes.
 const RESPONSES: &str = "# With a `url`, the provider `openai` speaks Chat Completions. If the program uses the Responses API,\n\
                          # as the OpenAI Agents SDK does, and the server offers it, write openai_resp/MODEL in `uses`.";
+
+/// The most forgotten variables that a draft names.
+const FORGOTTEN_MAX: usize = 8;
 
 /// A manifest that is not written yet.
 #[derive(Debug, Default)]
@@ -31,6 +34,27 @@ pub struct Draft {
 
 fn commented(text: &str) -> String {
     text.lines().map(|line| format!("# {line}\n")).collect()
+}
+
+/// Says what a turn will forget, and how it can get the conversation instead.
+fn forgetting(name: &str, variables: &[String], has_history: bool) -> String {
+    let what = match variables {
+        [] => "its variables".to_owned(),
+        all => Vec::from_iter(
+            all.iter()
+                .take(FORGOTTEN_MAX)
+                .map(|name| format!("`{name}`")),
+        )
+        .join(", "),
+    };
+    let remedy = match has_history {
+        true => "take the conversation from the history that `input` passes".to_owned(),
+        false => format!(
+            "if the conversation is among them, pass it instead with input = {{ message = \"{{text}}\", history = \"{{history}}\" }} \
+             to a function with these parameters, which `manes new {name} --from . --adapter` writes"
+        ),
+    };
+    format!("each turn starts the program anew, so it forgets the changes of {what}; {remedy}")
 }
 
 impl Draft {
@@ -63,6 +87,7 @@ impl Draft {
         draft.add_models(survey, &variables, &sorted.secrets);
         let mut fields = entry.input.iter().flat_map(|input| input.values());
         let is_chat = fields.any(|value| value == "{messages}" || value == "{history}");
+        let keep = Vec::from_iter(survey.keep.iter().filter(|kept| **kept == Kept::Files));
         let thread = (survey.remembers || is_chat || !survey.keep.is_empty()).then_some("thread/*");
         let store = ["user/store/*", "agent/store/*"].into_iter();
         let store = store.filter(|_| survey.uses_store);
@@ -71,10 +96,13 @@ impl Draft {
             &thread.into_iter().chain(store).collect::<Vec<_>>(),
         );
         draft.agent += &list("store_index", &survey.store_index);
-        if !survey.keep.is_empty() {
-            draft.agent += "# Each thread keeps its own copy of this state, and the project's folder does not change.\n";
+        if survey.keep.contains(&Kept::Variables) {
+            draft.steps.push(forgetting(name, &survey.changed, is_chat));
         }
-        draft.agent += &list("keep", &survey.keep);
+        if !keep.is_empty() {
+            draft.agent += "# Each thread keeps its own copy of the files that it writes, and the project's folder does not change.\n";
+        }
+        draft.agent += &list("keep", &keep);
         draft.add_tools(survey);
         let is_python = Language::of_source(&entry.source) == Some(Language::Python);
         if is_python && entry.route.is_some() && entry.input.is_none() {

@@ -29,6 +29,8 @@ pub struct Entry {
     pub rank: u32,
     /// True for a mere helper, which is offered only if nothing else fits.
     pub is_unlikely: bool,
+    /// True if the project names it as its entry.
+    pub is_declared: bool,
     /// The request for a web app.
     pub route: Option<String>,
     /// The arguments of a command.
@@ -89,6 +91,8 @@ pub struct Survey {
     pub(super) remembers: bool,
     /// What the program would forget without `keep`.
     pub(super) keep: Vec<Kept>,
+    /// The variables that a turn seems to change.
+    pub(super) changed: Vec<String>,
     pub(super) uses_store: bool,
     /// The fields by whose meaning the store finds its items.
     pub(super) store_index: Vec<String>,

@@ -33,6 +33,9 @@ pub(crate) struct NewArgs {
     /// Run the program in the project's own Python or Node, which is confined less strictly than the sandbox
     #[arg(long, requires = "from")]
     pub(crate) native: bool,
+    /// Also write a function of a few lines that gets each message with its history, for you to edit
+    #[arg(long, requires = "from")]
+    pub(crate) adapter: bool,
     /// List the languages, and the tools that are installed for them
     #[arg(long, conflicts_with_all = ["folder", "capability", "toolbox", "pattern"])]
     pub(crate) list: bool,

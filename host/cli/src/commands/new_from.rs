@@ -49,8 +49,14 @@ pub(super) async fn write_manifest(
         folder,
         name,
         is_native: args.native,
+        wants_adapter: args.adapter,
+        may_ask: !global.json && build::can_ask(),
     };
     let entry = project.entry(&place, args.function.as_deref()).await?;
+    let entry = match args.adapter {
+        true => existing::write_adapter(&entry)?,
+        false => entry,
+    };
     let language = language_of(&entry.source)?;
     let survey = project.surveyor(language).await?.survey(&entry).await;
     let mut survey = survey.map_err(|error| usage(render::error(&error)))?;
@@ -189,6 +195,9 @@ struct Project {
     name: String,
     /// The commands that a message suggests repeat `--native`.
     is_native: bool,
+    /// True if the entry only has to be imported by an adapter.
+    wants_adapter: bool,
+    may_ask: bool,
 }
 
 impl Project {
@@ -230,6 +239,7 @@ impl Project {
                 entries.push(Entry {
                     about,
                     rank: 0,
+                    is_declared: true,
                     ..entry
                 });
             }
@@ -255,7 +265,7 @@ impl Project {
         self.choose(entries, place)
     }
 
-    /// Takes the likeliest entry. If several are as likely, it asks, or lists them.
+    /// Takes the only entry, or the one that the project declares. Otherwise it asks, or takes the likeliest one and names the others.
     fn choose(&self, mut entries: Vec<Entry>, place: &Path) -> anyhow::Result<Entry> {
         entries.sort_by_key(|entry| entry.rank);
         let first = entries
@@ -275,7 +285,8 @@ impl Project {
             .iter()
             .filter(|entry| entry.rank == best.rank)
             .count();
-        if rivals > 1 && build::can_ask() {
+        let is_clear = entries.len() == 1 || (rivals == 1 && best.is_declared);
+        if (rivals > 1 && build::can_ask()) || (!is_clear && self.may_ask) {
             return self.ask(&entries);
         }
         let flag = if self.is_native { " --native" } else { "" };
@@ -293,25 +304,45 @@ impl Project {
             entries.iter().take(LISTED_MAX).map(command).collect()
         };
         // A single source file has always led to a manifest.
-        if rivals > 1 && (place.is_dir() || Language::of_source(place).is_none()) {
+        if rivals > 1
+            && !self.wants_adapter
+            && (place.is_dir() || Language::of_source(place).is_none())
+        {
             return Err(usage(format!(
                 "several entries fit; choose one:{}",
                 commands(&entries)
             )));
         }
-        if let Some(others @ [_, ..]) = entries.get(1..) {
+        let mut best = best.clone();
+        if let Some(others @ [_, ..]) = entries.get(1..).filter(|_| !self.wants_adapter) {
             print_note!("other entries:{}", commands(others));
+            let skipped = others
+                .iter()
+                .take(LISTED_MAX)
+                .map(|entry| self.describe(entry));
+            best.steps.extend((!is_clear).then(|| format!(
+                "the entry `{}` is a guess, and skips whatever these add, such as instructions or checks: {}. \
+                 If one of them should get the events, choose it with --function, or add --adapter",
+                best.function,
+                Vec::from_iter(skipped).join("; ")
+            )));
         }
-        Ok(best.clone())
+        Ok(best)
     }
 
     fn ask(&self, entries: &[Entry]) -> anyhow::Result<Entry> {
         for (number, entry) in (1..).zip(entries) {
             print_note!("{number:>3}  {}", self.describe(entry));
         }
+        if !self.wants_adapter {
+            print_note!("  a  an adapter of a few lines, which you edit");
+        }
         print_note!("Which entry shall get the events? [1]");
         let mut answer = String::new();
         std::io::stdin().read_line(&mut answer)?;
+        if let ("a", false, Some(best)) = (answer.trim(), self.wants_adapter, entries.first()) {
+            return existing::write_adapter(best);
+        }
         let number: Option<usize> = match answer.trim() {
             "" => Some(1),
             text => text.parse().ok(),

@@ -1,5 +1,6 @@
 //! `manes run` and `manes emit`: submit events.
 
+mod briefing;
 mod data;
 mod interrupt;
 mod time_limit;
@@ -372,6 +373,16 @@ pub(super) fn print(global: &Global, new: bool, outcome: &FlowOutcome) -> anyhow
         }
         for line in render::place(&activation.stderr, &activation.stack) {
             print_note!("  {line}");
+        }
+    }
+    // The host returns the refusal of a secret as the error of a request, which agents tend to catch.
+    for attempt in flow.activations.iter().filter(|each| each.status == "done") {
+        let withheld = attempt
+            .calls
+            .iter()
+            .filter(|call| call.status == "returned");
+        for why in BTreeSet::from_iter(withheld.filter_map(|call| call.denial.as_ref())) {
+            print_note!("{}: denied: {}", attempt.agent, render::plain(why));
         }
     }
     for waiting in &outcome.waiting {

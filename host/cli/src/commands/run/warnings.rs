@@ -37,6 +37,9 @@ pub(crate) async fn print(global: &Global, host: &HostClient, flow: FlowId) {
             lines
                 .chain(failed_tools(&flow.activations))
                 .for_each(|line| print_note!("{line}"));
+            if let Some(manifest) = manifest.as_ref().filter(|_| !global.json) {
+                super::briefing::print_once(manifest, &flow.activations);
+            }
         }
         Err(error) => print_note!("cannot read the log of the flow: {}", render::error(&error)),
     }
