@@ -4,7 +4,28 @@ use super::{Project, assert_has, results};
 use crate::models::mock::{Mock, Reply, call};
 use serde_json::json;
 
-in_both_languages!(calls_are_judged_before_the_program_sees_them);
+in_both_languages!(
+    calls_are_judged_before_the_program_sees_them,
+    an_unused_method_of_the_same_name_removes_no_rule,
+);
+
+fn an_unused_method_of_the_same_name_removes_no_rule(source: &'static str) {
+    let Some(mut project) = Project::new(source) else {
+        return;
+    };
+    project.model = Mock::calling("pay_out", r#"{"amount":5000}"#);
+    let text = std::fs::read_to_string(project.desk.folder().join(source)).unwrap();
+    let unused = match source {
+        "steps.py" => "\nclass Old:\n    def pay_out(self, amount):\n        return amount\n",
+        _ => "\nexport class Old {\n  pay_out(amount) {\n    return amount;\n  }\n}\n",
+    };
+    project.write(source, &(text + unused));
+    project.configure("tools = [\"own/pay_out if amount <= 50\"]", "");
+    project.run("", json!([["dispatch", project.url("pay")]]));
+    assert!(project.server.requests().is_empty());
+    let last = project.model.requests().pop().unwrap();
+    assert_has(last.results()[0], "amount <= 50");
+}
 
 fn calls_are_judged_before_the_program_sees_them(source: &'static str) {
     let Some(mut project) = Project::new(source) else {
@@ -14,7 +35,8 @@ fn calls_are_judged_before_the_program_sees_them(source: &'static str) {
         let pay = |index, amount: i32| call(index, "pay_out", json!({ "amount": amount }));
         match request.number {
             0 => Reply::chat(&[pay(0, -1), pay(1, 5)], "tool_calls"),
-            1 | 2 => Reply::chat(&[pay(0, 90)], "tool_calls"),
+            1 => Reply::chat(&[pay(0, 90)], "tool_calls"),
+            2 => Reply::chat(&[pay(0, 80)], "tool_calls"),
             3 => Reply::say("Done."),
             _ => Reply::chat(&[pay(0, -1)], "tool_calls"),
         }

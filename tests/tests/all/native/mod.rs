@@ -13,8 +13,12 @@ macro_rules! in_both_languages {
 }
 
 mod catching_up;
+mod commands;
 mod confinement;
 mod dispatched;
+mod drafts;
+mod forks;
+mod logins;
 mod services;
 
 use crate::cli::cmd::{Cmd, Ran, until};
@@ -40,7 +44,12 @@ impl Project {
         let project = Self {
             desk: Desk::new(""),
             source,
-            server: Mock::new(|request| Reply::json(200, request.number)),
+            // A header beyond Latin-1 must not turn an answer into an error.
+            server: Mock::new(|request| {
+                let mut reply = Reply::json(200, request.number);
+                reply.headers += "content-disposition: inline; filename=\"Łódź.json\"\r\n";
+                reply
+            }),
             model: Mock::new(|request| Reply::say(&format!("answer {}", request.number))),
         };
         if source == "steps.py" {
