@@ -217,14 +217,10 @@ impl Requests {
             .and_then(|request| request.field("url")?.as_str());
         let url = url.unwrap_or_default();
         let failure = match dialler.send(request, options, (connection, secrets)).await {
-            Ok((response, _connection)) => {
-                let read = self.read(url, response, seal).await;
-                self.0.journal.subject().heard.forget(url);
-                match read {
-                    Ok(read) => return read.map(Some).map_err(ProviderFailure::Ended),
-                    Err(failure) => failure,
-                }
-            }
+            Ok((response, _connection)) => match self.read(url, response, seal).await {
+                Ok(read) => return read.map(Some).map_err(ProviderFailure::Ended),
+                Err(failure) => failure,
+            },
             Err(failure) => failure,
         };
         let why = format!("the server did not answer: {failure}");
