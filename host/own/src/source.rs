@@ -47,6 +47,8 @@ impl ToolSource for OwnTools {
 
     async fn call(&self, call: ToolCall<'_>, paused: &Self::State) -> ToolAnswer {
         let (guest, mut paused) = (call.guest, paused.lock().await);
+        // The judge's `text` is a part of its verdict.
+        let is_judge = call.tool == ANSWER;
         let answer = self.answer(call, &mut paused).await;
         guest
             .journal
@@ -58,6 +60,7 @@ impl ToolSource for OwnTools {
             .map(|mut data| {
                 let text = data
                     .as_object_mut()
+                    .filter(|fields| !(is_judge && fields.contains_key("state")))
                     .and_then(|fields| fields.remove("text"));
                 ToolOutput {
                     text: text

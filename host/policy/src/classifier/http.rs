@@ -15,6 +15,9 @@ use super::handle::{HandleFacts, RequestFacts, RequestPart};
 use super::target::{method_of, path_of, scheme_of};
 use manes_format::value::Value;
 
+/// Begins the text that a recorded request has in place of a credential.
+pub const STAND_IN: &str = "manes-hidden-";
+
 /// The facts of a request that is described by text, for callers without a tracked handle. `None`
 /// means unset, with the defaults of WASI: `https`, no authority, the root path.
 #[must_use]

@@ -54,7 +54,7 @@ pub use calls::{REQUESTS, url_parts};
 pub use facts::{CallFacts, Classification, Effect, FileAccess};
 pub(crate) use facts::{excerpt, origin};
 pub use handle::{HandleFacts, RequestFacts, RequestPart};
-pub use http::request_facts;
+pub use http::{STAND_IN, request_facts};
 pub use memory::{MEMORY, SCHEDULES};
 pub use native::PROCESS;
 pub(crate) use relay::extras;

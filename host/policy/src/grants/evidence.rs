@@ -368,6 +368,15 @@ pub(super) fn identity(value: &str) -> String {
     normal
 }
 
+/// True if two arguments are spellings of one value, such as `"10.50"` and `10.5`, or `A7` and `a7`.
+#[must_use]
+pub fn is_respelling(one: &Json, other: &Json) -> bool {
+    let [one, other] = [one, other].map(|value| identity(&text_of(value)));
+    // A double holds 15 digits exactly.
+    let number = |text: &str| text.parse::<f64>().ok().filter(|_| text.len() <= 15);
+    one == other || number(&one).is_some_and(|one| number(&other) == Some(one))
+}
+
 /// A text in lower case, with single spaces.
 fn normal(text: &str) -> String {
     let mut normal = String::with_capacity(text.len());

@@ -57,7 +57,7 @@ pub use denial::{budget_value, denial_message, denial_message_in, denied_value};
 pub use directory::{DirectoryAccess, DirectoryGrant, DirectoryGrantError};
 pub use effects::EffectClaims;
 pub use egress::{is_public, may_dial, vet_addresses};
-pub use evidence::{DECLINED, Evidence};
+pub use evidence::{DECLINED, Evidence, is_respelling};
 pub use flow::FlowRules;
 pub use http::{HttpGrant, HttpGrantError};
 pub use minimal::MinimalGrants;

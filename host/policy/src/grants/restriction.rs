@@ -125,6 +125,16 @@ impl Restriction {
         self.demand == Demand::Deny && self.when.is_empty() && self.unless.is_none()
     }
 
+    /// Whether it denies every call of its tool that has these arguments among others.
+    #[must_use]
+    pub fn refuses_all_with(&self, given: &Json) -> bool {
+        let fails = |unless: &Conditions| !unless.decided_by(given).hold_for(given);
+        self.demand == Demand::Deny
+            && self.when.decided_by(given) == self.when
+            && self.when.may_hold(given, None)
+            && self.unless.as_ref().is_none_or(fails)
+    }
+
     /// Whether people or earlier calls decide, and not only the arguments.
     #[must_use]
     pub fn asks_or_counts(&self) -> bool {

@@ -84,6 +84,12 @@ impl Rule {
         matches_text(&self.name, name)
     }
 
+    /// Whether it refuses every call that has these arguments among others.
+    #[must_use]
+    pub fn refuses_all_with(&self, given: &Json) -> bool {
+        !self.conditions.decided_by(given).hold_for(given)
+    }
+
     /// The same rule for one name.
     #[must_use]
     pub fn narrowed_to(&self, name: &str) -> Self {

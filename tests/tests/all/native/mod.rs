@@ -18,6 +18,7 @@ mod confinement;
 mod dispatched;
 mod drafts;
 mod forks;
+mod judged;
 mod logins;
 mod services;
 

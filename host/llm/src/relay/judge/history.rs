@@ -3,6 +3,7 @@
 use super::{Call, GuestFormat, Verdict, at, exact, is_same, items, text};
 use crate::relay::set;
 use manes_engine::content::json_text::protected;
+use manes_engine::content::own::{RESULT, SERVER};
 use manes_format::ids::Digest;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
@@ -97,6 +98,13 @@ impl Allowed {
     /// True if nobody has reported its result, or has promised to.
     pub(super) const fn is_open(&self) -> bool {
         self.texts.is_none() && !self.is_claimed
+    }
+
+    /// The call of the host that reports its result.
+    pub(super) fn report(&self, text: &str, has_failed: bool) -> [String; 3] {
+        let report = json!({ "call": self.key, "text": text, "failed": has_failed });
+        let tool = format!("{SERVER}/{}{RESULT}", self.name);
+        [self.key.clone(), tool, report.to_string()]
     }
 
     /// Gemini and `functions` know a result only by its name, which counts if it `is_later` than the call.

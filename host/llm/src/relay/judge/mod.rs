@@ -4,6 +4,7 @@
 //! same question with their replies. A program in the sandbox asks it through the step `own/:answer`, and carries its state. For a
 //! native program, the host keeps that state, so that all of its processes share it.
 
+mod functions;
 mod history;
 mod offers;
 #[cfg(test)]
@@ -13,9 +14,10 @@ use super::held::Held;
 use super::verdicts::{Call, Layout, Verdict, apply_verdicts, exact};
 use super::{GuestFormat, at, items};
 use crate::formats::text;
+use functions::{Claim, is_left_to_function};
 use history::{Allowed, Place, Refused};
-use manes_engine::content::json_text::{protected, restored};
-use manes_engine::content::own::{self, RESULT, SERVER};
+use manes_engine::content::json_text::{protected, repaired, restored, without_nan};
+use manes_engine::content::own::SERVER;
 use manes_policy::grants::Grants;
 use manes_policy::wildcard::matches_text;
 use serde::{Deserialize, Serialize};
@@ -30,6 +32,8 @@ const REFUSALS_MAX: usize = 5;
 pub struct Judge {
     allowed: Vec<Allowed>,
     refused: Vec<Refused>,
+    /// The calls about which a function of the program has yet to ask.
+    left: Vec<Allowed>,
 }
 
 /// Asks to complete a request, or to judge the answer to it.
@@ -75,12 +79,6 @@ pub enum Next {
     Deny { text: String },
 }
 
-#[derive(Deserialize)]
-struct Claim {
-    name: String,
-    arguments: Map<String, Json>,
-}
-
 impl Judge {
     /// Answers the step `own/:answer` for a guest that carries the state.
     ///
@@ -108,11 +106,11 @@ impl Judge {
         mut fields: Map<String, Json>,
         grants: &Grants,
     ) -> serde_json::Result<Json> {
-        if let Some(claim) = fields.remove("claim") {
-            return Ok(json!({ "call": self.claim(&Claim::deserialize(claim)?) }));
-        }
-        let plain = fields.remove("plain");
+        let (claim, plain) = (fields.remove("claim"), fields.remove("plain"));
         let question = Question::deserialize(fields)?;
+        if let Some(claim) = claim {
+            return Ok(self.claim(&Claim::deserialize(claim)?, &question.replies, grants));
+        }
         Ok(match plain {
             Some(Json::String(url)) => {
                 json!({ "text": Self::objection(&url, &question.request, &question.names) })
@@ -122,13 +120,14 @@ impl Judge {
     }
 
     const fn is_idle(&self) -> bool {
-        self.allowed.is_empty() && self.refused.is_empty()
+        self.allowed.is_empty() && self.refused.is_empty() && self.left.is_empty()
     }
 
     /// The names that a request offers to a model as tools.
     #[must_use]
     pub fn offered(request: &str, names: &[String]) -> Vec<String> {
-        let request = serde_json::from_str(request).unwrap_or_default();
+        let request = without_nan(&repaired(request.as_bytes()));
+        let request = serde_json::from_str(&request).unwrap_or_default();
         let all = offers::tools(&request).into_iter().map(|(name, _)| name);
         let ruled = all.filter(|name| names.iter().any(|known| matches_text(known, name)));
         ruled.map(str::to_owned).collect()
@@ -155,25 +154,11 @@ impl Judge {
         }
     }
 
-    /// Hands an allowed call to the function that does its work, so that the call is not judged twice.
-    fn claim(&mut self, Claim { name, arguments }: &Claim) -> Option<String> {
-        let agrees = |call: &Allowed| {
-            let mut known = call.arguments.iter();
-            known.all(|(key, known)| arguments.get(key).is_none_or(|given| is_same(given, known)))
-        };
-        let mut all = self.allowed.iter_mut();
-        let call = all.find(|call| call.name == *name && call.is_open() && agrees(call))?;
-        call.is_claimed = true;
-        let key = call.key.clone();
-        self.allowed
-            .retain(|call| !call.is_claimed || call.note.is_some());
-        Some(key)
-    }
-
     /// Reports the results in a request, and adds what rules and people have done.
     fn complete(&mut self, question: &Question, mut request: Json) -> Next {
         let (format, mut calls) = (question.format, Vec::new());
         let mut messages = history::of(format, &request);
+        self.warn_of_unasked(&messages);
         let results = history::results(&self.allowed, &messages);
         for (number, result) in &results {
             let Some(call) = self.allowed.get_mut(*number).filter(|call| call.is_open()) else {
@@ -182,12 +167,7 @@ impl Judge {
             let own = result.text(&messages);
             match question.replies.get(&call.key) {
                 Some(reply) => call.texts = Some([reply.text.clone(), own]),
-                None => {
-                    let report =
-                        json!({ "call": call.key, "text": own, "failed": result.has_failed });
-                    let tool = format!("{SERVER}/{}{RESULT}", call.name);
-                    calls.push([call.key.clone(), tool, report.to_string()]);
-                }
+                None => calls.push(call.report(&own, result.has_failed)),
             }
         }
         if !calls.is_empty() {
@@ -272,6 +252,7 @@ impl Judge {
         }
         let found = layout.calls(&held.document);
         let (mut calls, mut allowed, mut verdicts) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut left = Vec::new();
         for call in found.iter().filter(|call| is_ruled(&call.name)) {
             let given = serde_json::from_str::<Map<String, Json>>(&protected(&call.arguments));
             let earlier = self
@@ -288,8 +269,9 @@ impl Judge {
                 (_, Some(reason), _) => Verdict::Refusal(reason.to_owned()),
                 (Ok(given), ..)
                     if question.functions.contains(&call.name)
-                        && needs_function(call, &given, request, grants) =>
+                        && is_left_to_function(call, &given, request, grants) =>
                 {
+                    left.push(Allowed::new(call, given, &Json::Null, before.clone()));
                     continue;
                 }
                 (_, _, None) => {
@@ -322,6 +304,7 @@ impl Judge {
         }
         let differs = self.differs(format, request);
         self.allowed.extend(allowed);
+        self.left.extend(left);
         let messages = layout.apply(format, &mut held.document, &verdicts);
         let refused = Refused::new(messages, before.clone(), &found, &verdicts);
         let is_repeated = refused.as_ref().is_some_and(|refused| refused.is_whole);
@@ -351,29 +334,6 @@ impl Judge {
         let text = text + &held.rest(format, request);
         Ok(Next::Finish { text })
     }
-}
-
-/// True if a rule checks an argument that the call lacks, and may lack. Only the function then knows it, by a default or another name.
-fn needs_function(call: &Call, given: &Map<String, Json>, request: &Json, grants: &Grants) -> bool {
-    let (name, tools) = (&call.name, offers::tools(request));
-    let schemas = tools.iter().filter(|(offered, _)| offered == name);
-    let required = schemas.flat_map(|(_, tool)| offers::required(tool));
-    let is_known = |argument: &str| {
-        given.contains_key(argument) || required.clone().any(|known| known == argument)
-    };
-    let granted = own::rules(&grants.tools).filter(|(known, _)| matches_text(known, name));
-    let restricted =
-        own::restrictions(&grants.restrict).filter(|(known, _)| matches_text(known, name));
-    let tool = format!("{SERVER}/{name}");
-    let summed = grants
-        .budgets
-        .sums_of(&tool)
-        .filter_map(|(_, path)| path.split('.').next());
-    let mut checked = granted
-        .flat_map(|(_, rule)| rule.argument_names())
-        .chain(restricted.flat_map(|(_, line)| line.argument_names()))
-        .chain(summed);
-    checked.any(|argument| !is_known(argument))
 }
 
 /// True if two values are equal, however a language has written their numbers.

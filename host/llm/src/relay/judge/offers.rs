@@ -5,10 +5,11 @@ use crate::formats::list;
 use serde_json::{Value as Json, json};
 
 /// The fields in which a request describes tools, or groups of them.
-const LISTS: [&str; 7] = [
+const LISTS: [&str; 8] = [
     "tools",
     "functions",
     "function",
+    "custom",
     "toolConfig",
     "toolSpec",
     "functionDeclarations",

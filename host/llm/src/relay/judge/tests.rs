@@ -65,13 +65,12 @@ impl Turn {
         }
     }
 
-    fn claims(&mut self, arguments: Json) -> bool {
+    /// `None` if the allowed call has to be closed first.
+    fn claims(&mut self, arguments: Json) -> Option<bool> {
         let question =
             serde_json::from_value(json!({ "claim": { "name": "pay", "arguments": arguments } }));
-        self.judge
-            .answer_step(question.unwrap(), &self.grants)
-            .unwrap()["call"]
-            .is_string()
+        let step = self.judge.answer_step(question.unwrap(), &self.grants);
+        step.unwrap().get("call").map(Json::is_string)
     }
 }
 
@@ -111,6 +110,7 @@ fn a_function_claims_only_the_allowed_call_and_only_once() {
         &json!({ "messages": [user()] }),
         &json!({ "content": [tool_use(5)] }),
     );
+    turn.grants.restrict = vec!["own/pay ask if amount > 3".parse().unwrap()];
     let given = [
         json!({ "amount": 500 }),
         json!({ "amount": 5.0, "note": "a default" }),
@@ -118,20 +118,25 @@ fn a_function_claims_only_the_allowed_call_and_only_once() {
     ];
     assert_eq!(
         given.map(|arguments| turn.claims(arguments)),
-        [false, true, false]
+        [None, Some(true), Some(false)]
     );
     assert!(turn.judge.is_idle());
 }
 
 #[test]
-fn only_a_call_that_may_lack_a_checked_argument_is_left_to_its_function() {
-    for (functions, required, judged) in [
-        (1, json!([]), 0),
-        (1, json!(["limit"]), 1),
-        (0, json!([]), 1),
+fn only_a_call_whose_fate_depends_on_an_absent_argument_is_left_to_its_function() {
+    for (functions, required, line, judged) in [
+        (1, json!([]), "only if limit <= 3", 0),
+        (1, json!(["limit"]), "only if limit <= 3", 1),
+        (0, json!([]), "only if limit <= 3", 1),
+        (1, json!([]), "only if limit <= 3 and amount <= 4", 1),
+        (1, json!([]), "only if limit <= 3 and amount from event", 0),
+        (1, json!([]), "never if limit > 3 and amount > 4", 0),
+        (1, json!([]), "never if amount > 4 unless limit <= 3", 0),
     ] {
         let mut turn = Turn::default();
-        turn.grants.restrict = vec!["own/pay only if limit <= 3".parse().unwrap()];
+        turn.grants.tools = vec!["own/pay".parse().unwrap()];
+        turn.grants.restrict = vec![format!("own/pay {line}").parse().unwrap()];
         turn.functions = vec!["pay".to_owned(); functions];
         let request = json!({ "messages": [user()], "tools": [{ "name": "pay", "input_schema": { "required": required } }] });
         turn.answer(
@@ -139,7 +144,8 @@ fn only_a_call_that_may_lack_a_checked_argument_is_left_to_its_function() {
             &request,
             &json!({ "content": [tool_use(5)] }),
         );
-        assert_eq!(turn.calls.len(), judged, "{functions} {required}");
+        assert_eq!(turn.calls.len(), judged, "{functions} {required} {line}");
+        assert_eq!(turn.judge.left.len(), 1 - judged);
     }
 }
 

@@ -74,6 +74,20 @@ impl Conditions {
         doubt
     }
 
+    /// The conditions that these arguments decide, whatever further arguments, sources and user a call has.
+    pub(in crate::grants) fn decided_by(&self, given: &Json) -> Self {
+        let is_decided = |condition: &&Condition| {
+            let name = condition.path.first();
+            name.is_some_and(|name| given.get(name).is_some())
+                && !condition.names_user()
+                && !matches!(condition.check, Check::From(_))
+        };
+        Self {
+            all: self.all.iter().filter(is_decided).cloned().collect(),
+            approval: None,
+        }
+    }
+
     /// False only if an argument clearly fails a condition, or if an optional one is missing.
     pub(in crate::grants) fn may_hold(&self, arguments: &Json, user: Option<&str>) -> bool {
         self.all.iter().all(|condition| {

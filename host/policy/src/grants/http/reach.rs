@@ -1,7 +1,7 @@
 //! The requests that a restriction covers, and comparisons between the addresses of two rules.
 
 use super::{HostPattern, HttpGrant, is_under};
-use crate::classifier::{CallFacts, ENCODED_SLASH, nested_fields};
+use crate::classifier::{CallFacts, ENCODED_SLASH, STAND_IN, nested_fields};
 use crate::grants::conditional::{numbered, request_arguments};
 use crate::percent;
 use serde_json::{Value as Json, json};
@@ -124,8 +124,6 @@ pub(in crate::grants) fn readings(facts: &CallFacts) -> Option<[Json; 2]> {
     else {
         return None;
     };
-    // No condition holds for this value, or for a field below it.
-    let unclear = || json!([{}, ""]);
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
     let mut query = nested_fields(query.as_bytes());
     let mut body = match body.as_deref() {
@@ -158,7 +156,23 @@ pub(in crate::grants) fn readings(facts: &CallFacts) -> Option<[Json; 2]> {
                 .map(|segment| Some(segment.to_owned())),
         ),
     );
+    sent.values_mut().for_each(doubt_stand_ins);
     Some([sent.into(), tolerant.into()])
+}
+
+/// No condition holds for this value, or for a field below it.
+fn unclear() -> Json {
+    json!([{}, ""])
+}
+
+/// The server gets another value in place of each stand-in.
+fn doubt_stand_ins(value: &mut Json) {
+    match value {
+        Json::String(text) if text.starts_with(STAND_IN) => *value = unclear(),
+        Json::Array(items) => items.iter_mut().for_each(doubt_stand_ins),
+        Json::Object(fields) => fields.values_mut().for_each(doubt_stand_ins),
+        _ => {}
+    }
 }
 
 /// A server may read an encoded slash as a slash.
@@ -176,4 +190,21 @@ fn has_segments_of(path: &str, prefix: &str) -> bool {
             .strip_prefix(&wanted)
             .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::classifier::{STAND_IN, request_facts};
+    use crate::grants::{Evidence, Restriction};
+
+    #[test]
+    fn a_restriction_applies_to_a_hidden_value() {
+        let line: Restriction = "GET a.test/ never if query.code = launch".parse().unwrap();
+        for (code, applies) in [("other", false), (STAND_IN, true)] {
+            let path = format!("/?code={code}");
+            let facts = request_facts("GET", None, Some("a.test"), Some(&path));
+            let decision = line.decide(&facts, &Evidence::default());
+            assert_eq!(decision.is_some(), applies, "{code}");
+        }
+    }
 }
