@@ -4,7 +4,8 @@
 //! change places. The answers keep their recorded order, so the same task wins each race. Nothing here reaches the driver.
 
 use crate::difference;
-use crate::news::{News, Reply};
+use crate::labels::without_labels;
+use crate::news::{News, Reply, TOOL};
 use crate::process::Process;
 use crate::transcript::{Answer, END, Message, Transcript};
 use manes_engine::abort::AbortReason;
@@ -90,13 +91,15 @@ pub(crate) async fn catch_up(
             () = sleep_until(until) => None,
         };
         match news {
-            Some(News::Request(request, reply)) => match record.take(&request, terms.results) {
-                Some(number) => {
-                    process.expect(number, reply);
-                    until = Instant::now() + terms.patience;
+            Some(News::Request(request, reply)) => {
+                match record.take(&request, &reply, terms.results) {
+                    Some(number) => {
+                        process.expect(number, reply);
+                        until = Instant::now() + terms.patience;
+                    }
+                    None => record.hold(request, reply)?,
                 }
-                None => record.hold(request, reply)?,
-            },
+            }
             Some(News::Cancel(id)) => match process
                 .given_up(id)
                 .into_iter()
@@ -150,28 +153,30 @@ fn entry(request: &Message) -> Option<(String, Json)> {
 }
 
 /// What has to be equal in a request whose rest may differ.
-fn essence(request: &Message, results: ToolResults) -> Option<Json> {
+fn essence(request: &Message, reply: &Reply, results: ToolResults) -> Option<Json> {
     match (request.kind.as_str(), results) {
         (PUT, _) => {
             let (key, IgnoredAny, version): (Json, _, Json) =
                 serde_json::from_str(&request.json).ok()?;
             Some(json!([key, version]))
         }
-        ("tools.call", ToolResults::Recorded) => {
+        (TOOL, ToolResults::Recorded) => {
             let (tool, arguments): (String, String) = serde_json::from_str(&request.json).ok()?;
             let step = own::Step::of(&tool, &arguments).filter(|_| tool.ends_with(own::RESULT))?;
             Some(json!([tool, step.call, step.has_failed()]))
         }
+        _ if matches!(reply, Reply::Intercepted(_)) => without_labels(request),
         _ => None,
     }
 }
 
 impl Record<'_> {
     /// Finds the number of a request in the record.
-    fn take(&mut self, request: &Message, results: ToolResults) -> Option<u64> {
-        let wanted = essence(request, results);
-        let is_same =
-            |old: &Message| old == request || (wanted.is_some() && essence(old, results) == wanted);
+    fn take(&mut self, request: &Message, reply: &Reply, results: ToolResults) -> Option<u64> {
+        let wanted = essence(request, reply, results);
+        let is_same = |old: &Message| {
+            old == request || (wanted.is_some() && essence(old, reply, results) == wanted)
+        };
         let (number, old) = self.ahead.extract_if(.., |_, old| is_same(old)).next()?;
         match entry(request) {
             Some((key, _)) if old == *request => drop(self.changed.remove(&key)),
@@ -180,7 +185,7 @@ impl Record<'_> {
                 self.changed
                     .insert(key.clone(), Message::new(PUT, &json!([key, value, null]))),
             ),
-            None if old != *request => self.warn_of_result(&old, request),
+            None if old != *request && old.kind == TOOL => self.warn_of_result(&old, request),
             None => {}
         }
         self.made.insert(number, old);

@@ -4,9 +4,9 @@
 use crate::authority::Authority;
 use crate::models::{Destination, ModelExchange, error_response};
 use crate::news::{HTTP, News, Reporter};
-use crate::route::Route;
+use crate::route::{Route, may_be_model};
 use bytes::Bytes;
-use http::header::{CONTENT_LENGTH, HOST, UPGRADE};
+use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, HOST, UPGRADE};
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -153,14 +153,14 @@ impl Interceptor {
 
     async fn pass_on(&self, outgoing: Outgoing, body: Vec<u8>) -> Result<Response<Body>, Failure> {
         let (reporter, rules) = (self.reporter.clone(), &self.reporter.rules);
-        let text = std::str::from_utf8(&body).unwrap_or_default();
+        let text = &*String::from_utf8_lossy(&body);
         let route = Route::find(&outgoing.url, &body).filter(|_| outgoing.method == Method::POST);
         if let Some(route) = route {
             let model = route.model(&rules.models).cloned();
             let is_granted = self.is_granted(&outgoing);
             if let Some(name) = model
                 .clone()
-                .filter(|_| !is_granted && !rules.grants.models.is_empty())
+                .filter(|_| rules.are_the_hosts && !is_granted && !rules.grants.models.is_empty())
             {
                 let betas = outgoing
                     .headers
@@ -174,7 +174,7 @@ impl Interceptor {
             if is_granted && rules.grants.budgets.limit_model(&model.unwrap_or_default()) {
                 self.warn_of_budget(&outgoing.url).await;
             }
-            if route.is_of_interface() && rules.notice(text) {
+            if route.can_be_judged() && rules.notice(text) {
                 return ModelExchange::new(reporter, route, Destination::Server(outgoing))
                     .respond()
                     .await;
@@ -182,6 +182,7 @@ impl Interceptor {
         }
         if !rules.unguarded.is_empty()
             && let Some(why) = Judge::objection(&outgoing.url, text, &rules.unguarded)
+                .or_else(|| outgoing.objection_to_compression())
         {
             rules.notice(text);
             reporter.warn(why.clone()).await;
@@ -236,6 +237,13 @@ pub(crate) fn whole(content: impl Into<Bytes>) -> Body {
 }
 
 impl Outgoing {
+    fn objection_to_compression(&self) -> Option<String> {
+        let mut names = self.headers.iter().map(|(name, _)| name);
+        (names.any(|name| CONTENT_ENCODING == **name) && may_be_model(&self.url)).then(|| {
+            "a request to a model is compressed, so Manes cannot apply the `own/` rules to its tools; turn off the client's compression of requests".to_owned()
+        })
+    }
+
     pub(crate) async fn send(&self, reporter: &Reporter, body: Vec<u8>) -> Result<Answer, Failure> {
         let Self {
             method,

@@ -3,8 +3,10 @@
 //! What the judge says follows from the requests and answers of these processes, so it is not recorded. A process that catches up
 //! gets a new judge, which comes to the same state.
 
+use crate::setup::Setup;
 use manes_engine::content::json_text::{protected, restored};
-use manes_engine::content::own::{self, ANSWER, BuiltTools, SERVER};
+use manes_engine::content::native::BuiltProgram;
+use manes_engine::content::own::{self, ANSWER, SERVER};
 use manes_engine::provider::GuestContext;
 use manes_llm::{Judge, Next, Question};
 use manes_manifest::MODELS_SETTING;
@@ -16,6 +18,8 @@ use std::sync::Arc;
 
 pub(crate) struct OwnRules {
     pub(crate) grants: Arc<Grants>,
+    /// False if only the program's binding applies them.
+    pub(crate) are_the_hosts: bool,
     /// The model of the manifest for each name that a program may use.
     pub(crate) models: BTreeMap<String, String>,
     /// The tools whose calls are judged in the answers that a subprocess gets.
@@ -29,11 +33,13 @@ pub(crate) struct OwnRules {
 
 impl OwnRules {
     /// A command has no tools that the build could find, so a pattern covers what it offers.
-    pub(crate) fn new(built: &BuiltTools, is_command: bool, guest: &GuestContext) -> Self {
+    pub(crate) fn new(setup: &Setup, program: &BuiltProgram, guest: &GuestContext) -> Self {
+        let (built, is_command) = (&setup.tools, !setup.section.command.is_empty());
         let (grants, config) = (guest.grants.clone(), &guest.environment.config);
         let all = own::Wanted::new(&grants.tools, &grants.restrict, Vec::new()).rules;
         let is_judged = |name: &String| {
-            config.contains_key(own::SETTING)
+            program.relies_on_host
+                && config.contains_key(own::SETTING)
                 && (is_command || !name.contains('*'))
                 && !built.is_outside(name)
         };
@@ -49,6 +55,7 @@ impl OwnRules {
             .and_then(|table| serde_json::from_str(table).ok());
         Self {
             grants,
+            are_the_hosts: program.relies_on_host,
             models: models.unwrap_or_default(),
             unguarded: names
                 .iter()

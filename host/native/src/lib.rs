@@ -6,6 +6,7 @@ mod catch_up;
 mod difference;
 mod intercept;
 mod judging;
+mod labels;
 mod models;
 mod news;
 mod process;

@@ -1,6 +1,6 @@
 //! Recognises an intercepted request as one for a model, by the table that the SDKs use for their own clients.
 
-use manes_engine::content::json_text::{protected, restored};
+use manes_engine::content::json_text::{protected, repaired, restored, without_nan};
 use manes_llm::GuestFormat;
 use percent_encoding::percent_decode_str;
 use regex::Regex;
@@ -48,20 +48,31 @@ pub(crate) struct Route {
     kind: String,
     pub(crate) body: String,
     pub(crate) is_streamed: bool,
+    /// False if the answer can have calls that the judge would not see.
+    has_plain_answer: bool,
+}
+
+/// The format that a path names, and what it says about the model.
+fn format_of(path: &str) -> Option<(String, regex::Captures<'_>)> {
+    let mut paths = TABLE
+        .paths
+        .iter()
+        .filter(|(kind, _)| kind != "converse" && kind != "invoke");
+    paths.find_map(|(kind, end)| Some((kind.clone(), end.captures(path)?)))
+}
+
+/// True for an address at which a model may answer.
+pub(crate) fn may_be_model(url: &str) -> bool {
+    format_of(url.split('?').next().unwrap_or(url)).is_some()
 }
 
 impl Route {
     /// `None` for other requests, and for Bedrock's, which a subprocess would have to sign.
     pub(crate) fn find(url: &str, body: &[u8]) -> Option<Self> {
         let (path, query) = url.split_once('?').unwrap_or((url, ""));
-        let mut paths = TABLE
-            .paths
-            .iter()
-            .filter(|(kind, _)| kind != "converse" && kind != "invoke");
-        let (kind, found) =
-            paths.find_map(|(kind, end)| Some((kind.clone(), end.captures(path)?)))?;
-        let text = std::str::from_utf8(body).ok()?;
-        let mut fields: Map<String, Json> = serde_json::from_str(&protected(text)).ok()?;
+        let (kind, found) = format_of(path)?;
+        let text = without_nan(&repaired(body));
+        let mut fields: Map<String, Json> = serde_json::from_str(&protected(&text)).ok()?;
         let in_path = found
             .get(1)
             .or_else(|| TABLE.deployment.as_ref()?.captures(path)?.get(1));
@@ -71,10 +82,15 @@ impl Route {
                 .into_owned(),
             None => fields.get("model")?.as_str()?.to_owned(),
         };
+        let tools = fields.get("tools").and_then(Json::as_array);
+        let has_custom = |tools: &Vec<Json>| tools.iter().any(|tool| tool.get("custom").is_some());
         let mut route = Self {
             name,
             kind,
-            body: text.to_owned(),
+            body: text,
+            has_plain_answer: !tools.is_some_and(has_custom)
+                && fields.get("n").is_none_or(|n| n.is_null() || *n == 1)
+                && fields.get("background").is_none_or(|later| *later != true),
             is_streamed: fields.get("stream").is_some_and(|stream| *stream == true),
         };
         if !route.is_of_interface() {
@@ -92,8 +108,13 @@ impl Route {
         Some(route)
     }
 
+    /// True if the host can judge the answer of any server to it.
+    pub(crate) fn can_be_judged(&self) -> bool {
+        self.is_of_interface() && self.has_plain_answer
+    }
+
     /// True if its body is the one that the program has written, and says whether the answer is streamed.
-    pub(crate) fn is_of_interface(&self) -> bool {
+    fn is_of_interface(&self) -> bool {
         OF_THE_INTERFACE.iter().any(|(kind, _)| *kind == self.kind)
     }
 
@@ -146,8 +167,27 @@ mod tests {
             ("/surveys/7/responses", r#"{"score":3}"#, None),
             ("/v1/chat/completions", "[]", None),
             ("/api/chat", named, None),
+            (
+                "/v1/responses",
+                r#"{"model":"m","input":"\ud83d","top_p":NaN}"#,
+                Some("responses m false"),
+            ),
         ] {
             assert_eq!(find(path, body).as_deref(), expected, "{path}");
+        }
+    }
+
+    #[test]
+    fn further_choices_and_later_answers_cannot_be_judged() {
+        for (field, expected) in [
+            (r#""n":1"#, true),
+            (r#""n":2"#, false),
+            (r#""background":true"#, false),
+            (r#""tools":[{"custom":{"name":"pay"}}]"#, false),
+        ] {
+            let body = format!(r#"{{"model":"m",{field}}}"#);
+            let route = Route::find("http://a.test/chat/completions", body.as_bytes());
+            assert_eq!(route.unwrap().can_be_judged(), expected, "{field}");
         }
     }
 }

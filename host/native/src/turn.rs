@@ -191,6 +191,10 @@ impl Turn {
                     }
                 }
                 News::Request(request, reply) => {
+                    let attempt = self.guest.journal.subject();
+                    if (attempt.logins).has_open_grant(|value| self.transcript.shows(value)) {
+                        tracing::warn!(target: "manes::manifest", "the ledger yields the tokens of a login of {}, because it records the code or token with which the program asks for them; see \"A program's own logins\" in docs/secrets.md", attempt.agent);
+                    }
                     let number = self.transcript.last_id + 1;
                     process.expect(number, reply);
                     messages.push(self.transcript.add(number, request));
@@ -300,10 +304,10 @@ impl Turn {
             first_line: Json::from(line).to_string(),
             secrets: secrets.clone(),
             logins: built
-                .hides_logins
+                .relies_on_host
                 .then(|| self.guest.journal.subject().logins.clone()),
             heard: self.guest.journal.subject().heard.clone(),
-            rules: OwnRules::new(&setup.tools, !setup.section.command.is_empty(), &self.guest),
+            rules: OwnRules::new(setup, built, &self.guest),
             section: section(&setup.agent),
             is_sealed: setup.purpose.is_sealed(),
             memory_mib: setup.section.memory_mib,

@@ -20,8 +20,9 @@ pub struct BuiltProgram {
     pub needs: Vec<String>,
     pub interpreter: String,
     pub forks: bool,
-    /// False in a program of version 0.5.0, whose records have the credentials of its logins.
-    pub hides_logins: bool,
+    /// True if the host hides its logins and judges its model requests. A program of version 0.5.0 has to catch up with records
+    /// that were written without that.
+    pub relies_on_host: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -41,7 +42,7 @@ pub enum JsonBytes {
 }
 
 /// True for a long text with control characters, each of which takes six bytes in JSON.
-fn is_like_binary(text: &str) -> bool {
+pub(crate) fn is_like_binary(text: &str) -> bool {
     text.len() > 64 << 10
         && text
             .bytes()

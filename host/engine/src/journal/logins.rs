@@ -5,16 +5,18 @@
 //! from these values. A process that catches up makes the request again, and thereby brings the values and the key, on any host.
 //!
 //! Invariant: a stand-in replaces only the whole value of a known field, and that value has no delimiter. So it hides nothing else
-//! from a rule.
+//! from a rule, and a restriction on that field takes it as doubtful.
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use manes_format::ids::{hash, hex, unhex};
+use manes_policy::classifier::STAND_IN;
+use manes_policy::percent;
 use parking_lot::Mutex;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
-const STAND_IN: &str = "manes-hidden-";
 const SEALED: &str = "manes-sealed-";
 /// The hash of a shorter value would give it away.
 const LENGTH_MIN: usize = 16;
@@ -49,6 +51,10 @@ struct Known {
     /// By their stand-ins.
     values: HashMap<String, String>,
     keys: BTreeSet<[u8; 32]>,
+    /// All ways in which a program may write these values.
+    spellings: BTreeSet<String>,
+    /// The values of each request for a token that nobody has compared with the record yet.
+    grants: Vec<Vec<String>>,
 }
 
 impl std::fmt::Debug for Logins {
@@ -121,7 +127,11 @@ impl Logins {
                 .then(|| self.learn(value))
                 .inspect(|_| values.push(value.to_owned()))
         });
-        self.0.lock().keys.extend(key_of(&values));
+        let mut known = self.0.lock();
+        known.keys.extend(key_of(&values));
+        if !values.is_empty() && request.is_grant() {
+            known.grants.push(values);
+        }
     }
 
     fn learn(&self, value: &str) -> String {
@@ -129,10 +139,9 @@ impl Logins {
             "{STAND_IN}{:.32}",
             hex(&hash("stand-in", &[value.as_bytes()]))
         );
-        self.0
-            .lock()
-            .values
-            .insert(stand_in.clone(), value.to_owned());
+        let mut known = self.0.lock();
+        known.values.insert(stand_in.clone(), value.to_owned());
+        known.spellings.extend(spellings(value));
         stand_in
     }
 
@@ -182,11 +191,15 @@ impl Logins {
     /// True if a text contains one of the credentials, so that the record would have it after all.
     #[must_use]
     pub fn are_in(&self, text: &str) -> bool {
-        self.0
-            .lock()
-            .values
-            .values()
-            .any(|value| text.contains(value))
+        let known = self.0.lock();
+        known.spellings.iter().any(|value| text.contains(value))
+    }
+
+    /// True if the record `shows` all credentials of a new request for a token, and thereby yields the key to its response.
+    pub fn has_open_grant(&self, shows: impl Fn(&str) -> bool) -> bool {
+        let is_shown = |value: &String| spellings(value).any(|text| shows(&text));
+        let grants = std::mem::take(&mut self.0.lock().grants);
+        grants.iter().any(|values| values.iter().all(is_shown))
     }
 }
 
@@ -228,6 +241,18 @@ impl Seal {
             .ok()?;
         String::from_utf8(token.to_vec()).ok()
     }
+}
+
+/// A value as it was sent, without its escapes, and at each position in Base64.
+fn spellings(value: &str) -> impl Iterator<Item = String> + use<> {
+    let plain = value.replace("\\/", "/");
+    let plain = percent::decoded(&plain).unwrap_or(plain);
+    let encoded = [0, 1, 2].map(|start| {
+        let (groups, _) = plain.as_bytes().get(start..)?.as_chunks::<3>();
+        Some(BASE64_STANDARD.encode(groups.as_flattened()))
+    });
+    let all = [value.to_owned(), plain].into_iter();
+    all.chain(encoded.into_iter().flatten())
 }
 
 fn key_of(values: &[String]) -> Option<[u8; 32]> {
@@ -341,6 +366,19 @@ mod tests {
                 serde_json::json!(response).to_string()
             );
         }
+    }
+
+    #[test]
+    fn a_credential_is_found_in_other_spellings() {
+        let form = "grant_type=refresh_token&refresh_token=1%2F%2Fcanary-0123456789";
+        let logins = Logins::default();
+        logins.hide(texts(&mut ["https://a.test/", "", form].map(str::to_owned)));
+        for before in ["", "a", "ab"] {
+            let kept = format!("{before}1//canary-0123456789 and more");
+            assert!(logins.are_in(&kept) && logins.are_in(&BASE64_STANDARD.encode(&kept)));
+        }
+        assert!(!logins.are_in("canary"));
+        assert!(logins.has_open_grant(|value| value == "1//canary-0123456789"));
     }
 
     #[test]

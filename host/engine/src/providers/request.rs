@@ -291,7 +291,9 @@ impl Requests {
                 return Ok(Err(limit));
             }
         }
-        if let (Some(seal), Ok(text)) = (seal, std::str::from_utf8(&body)) {
+        if let (Some(seal), Ok(text)) = (seal, std::str::from_utf8(&body))
+            && !native::is_like_binary(text)
+        {
             let mut text = text.to_owned();
             seal.close(&mut text);
             body = text.into_bytes();

@@ -82,7 +82,7 @@ export async function buildNative(tools, main, name, ownTools) {
     interpreter: `Node ${program.node}`,
     libraries: Object.fromEntries(packages.map((one) => [one.name, one.version])),
     forks: false,
-    hides_logins: true,
+    relies_on_host: true,
   });
   const manifests = packages.map(({ folder }) => join(folder, 'package.json'));
   return { text, inputs: [...modules, ...inputs, ...workspace.inputs, ...manifests] };

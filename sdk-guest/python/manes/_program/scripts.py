@@ -83,7 +83,12 @@ def run(name: str, main: Callable[[], object], event: Event, thread: kept.Thread
     if keyboard:
         keyboard.close()
     is_read = not keyboard or keyboard.questions or given.tell() or is_argument
-    if is_argument and not is_binary and given.tell():
+    if name.endswith("manes_command.py"):
+        if not result().strip():
+            activation.warn_once("the command has printed nothing, so the answer is empty")
+        elif text and not is_read:
+            activation.warn_once("the command has read no input; add `{text}` to `command`")
+    elif is_argument and not is_binary and given.tell():
         activation.warn_once(
             "the script got the text twice, in `args` and on its standard input; "
             "if it uses both, remove `{text}` from `args`"

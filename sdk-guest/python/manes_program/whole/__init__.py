@@ -57,7 +57,7 @@ def build(project: Path, source: Path, function: str, out: Path) -> None:
         "interpreter": interpreter,
         "libraries": {name: each.version for name, each in installed.packages.items()},
         "forks": True,
-        "hides_logins": True,
+        "relies_on_host": True,
     }
     if selection.top != Path.cwd():
         program["root"] = os.path.relpath(selection.top)

@@ -6,7 +6,7 @@ use serde_json::json;
 
 /// Asks a model until it answers with a text, and pays what it says. Its arguments are the address of the shop and of the model.
 const LOOP: &str = r#"
-import json, sys, urllib.error, urllib.request
+import json, os, sys, urllib.error, urllib.request
 
 def post(url, body):
     try:
@@ -17,7 +17,7 @@ def post(url, body):
 messages = [{"role": "user", "content": input()}]
 tools = [{"type": "function", "function": {"name": "pay_out", "parameters": {"type": "object"}}}]
 while True:
-    lines = post(sys.argv[2], {"model": "m", "stream": True, "messages": messages, "tools": tools}).splitlines()
+    lines = post(sys.argv[2], {"model": "m", "stream": True, "user": os.urandom(8).hex(), "messages": messages, "tools": tools}).splitlines()
     deltas = [each["delta"] for line in lines if line.startswith("data: {") for each in json.loads(line[6:])["choices"]]
     if not (calls := [call for delta in deltas for call in delta.get("tool_calls", [])]):
         break

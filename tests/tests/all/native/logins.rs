@@ -69,4 +69,12 @@ fn a_refreshed_token_works_after_an_approval_and_is_not_recorded(source: &'stati
     project.write("login/form", "grant_type=password&password=short");
     let ran = project.send("run", json!(project.url(""))).exits(6);
     assert_has(ran.stderr, "the ledger records credentials of the login");
+
+    let code = "a-code-in-the-event";
+    project.write(
+        "login/form",
+        &format!("grant_type=device&device_code={code}"),
+    );
+    let ran = project.send("run", json!(project.url(&format!("{code}/"))));
+    assert_has(ran.exits(6).stderr, "the ledger yields the tokens");
 }
