@@ -1,4 +1,4 @@
-"""Sends one described request with a real client, and returns what that client has seen. `clients.mjs` does the same with fetch."""
+"""Sends one described request with a real client, and returns what it has seen. `clients.mjs` does so with fetch."""
 
 import asyncio
 import hashlib
@@ -54,7 +54,9 @@ def main(case):
     headers = {name: bytes.fromhex(value) for name, value in case["headers"].items()}
     body = case["body"] and bytes.fromhex(case["body"][0]) * case["body"][1]
     try:
-        status, note, content = globals()["with_" + case["client"]](case["method"], case["url"], headers, body, case["timeout"])
+        status, note, content = globals()["with_" + case["client"]](
+            case["method"], case["url"], headers, body, case["timeout"]
+        )
     except (OSError, httpx.HTTPError, aiohttp.ClientError) as error:
         return {"seen": "time-out" if "time" in repr(error).lower() else repr(error)}
     return {"seen": [status, ascii(note), len(content), hashlib.sha256(content).hexdigest()]}

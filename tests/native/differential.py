@@ -1,6 +1,7 @@
-"""Sends generated requests through real clients, directly and as a native program, and compares what each side has seen.
+"""Sends generated requests through real clients, directly and as a native program, and compares what both sides see.
 
-Usage: differential.py BINARY [SEED [CASES]]. MANES_HOME needs the tools for JavaScript. The project stays in target/differential.
+Usage: differential.py BINARY [SEED [CASES]]. MANES_HOME needs the tools for JavaScript.
+The project stays in target/differential.
 """
 
 import gzip
@@ -25,7 +26,7 @@ UNITS = [b"text ", "ü€😀".encode(), b"\0", b"\xff\xfe\x01", b'"\\\n']
 #: The last one is just below the default of `call_kib`.
 SIZES = [0, 1, 900, 70_000, 700_000, 4_100_000]
 TIMEOUT_S = 2
-#: The silences within a body. The second list takes longer than the time-out, although the server is never silent for so long.
+#: The silences within a body. The second list takes longer than the time-out, although each silence is shorter.
 PAUSES = [[0.1] * 2, [0.4] * 9, [5]]
 
 
@@ -72,7 +73,10 @@ class Handler(BaseHTTPRequestHandler):
         step = int(self.path.split("/")[1])
         if step < len(plan["redirects"]):
             location = f"/{step + 1}/{plan['path']}"
-            self.head(plan["redirects"][step], {"location": location, "set-cookie": f"step={step}; path=/", "content-length": 0})
+            self.head(
+                plan["redirects"][step],
+                {"location": location, "set-cookie": f"step={step}; path=/", "content-length": 0},
+            )
         else:
             self.answer(plan)
 
@@ -89,7 +93,10 @@ class Handler(BaseHTTPRequestHandler):
             return
         if plan["compresses"] and "gzip" in self.headers.get("accept-encoding", ""):
             headers["content-encoding"], body = "gzip", gzip.compress(body)
-        self.head(plan["status"], headers | ({"transfer-encoding": "chunked"} if plan["is_chunked"] else {"content-length": len(body)}))
+        self.head(
+            plan["status"],
+            headers | ({"transfer-encoding": "chunked"} if plan["is_chunked"] else {"content-length": len(body)}),
+        )
         count = len(plan["pauses"]) + 1
         for number, pause in enumerate([0, *plan["pauses"]]):
             time.sleep(pause)
@@ -109,16 +116,20 @@ def prepare(origin):
     manifest = '[model.default]\nuses = "script"\n'
     for name in ("py", "mjs"):
         shutil.copy(HERE / f"clients.{name}", PROJECT)
-        manifest += f'[agent.{name}]\nsource = "clients.{name}"\nfunction = "main"\nsubscribe = ["{name}"]\nattempts = 1\n'
-        manifest += f'http = ["* {origin}/"]\n[agent.{name}.native]\n'
+        manifest += f'[agent.{name}]\nsource = "clients.{name}"\nfunction = "main"\nsubscribe = ["{name}"]\n'
+        manifest += f'attempts = 1\nhttp = ["* {origin}/"]\n[agent.{name}.native]\n'
     (PROJECT / "manes.toml").write_text(manifest)
 
 
 def observe(server, command, request):
     """Returns what the client and the server have seen."""
     server.seen = []
-    done = subprocess.run(command, cwd=PROJECT, input=json.dumps(request), capture_output=True, text=True, timeout=120, check=False)
-    return (json.loads(done.stdout)["seen"] if done.returncode == 0 else f"exit {done.returncode}: {done.stderr[-500:]}"), server.seen
+    done = subprocess.run(
+        command, cwd=PROJECT, input=json.dumps(request), capture_output=True, text=True, timeout=120, check=False
+    )
+    return (
+        json.loads(done.stdout)["seen"] if done.returncode == 0 else f"exit {done.returncode}: {done.stderr[-500:]}"
+    ), server.seen
 
 
 def compare(server, origin, binary, seed):
@@ -132,7 +143,12 @@ def compare(server, origin, binary, seed):
     if not direct[1]:
         sys.exit(f"seed {seed}: the server has seen nothing of {client}: {direct[0]}")
     if direct != hosted:
-        print(f"seed {seed} differs", *(f"  {part!r:.900}" for part in (request, server.plan, direct, hosted)), sep="\n", flush=True)
+        print(
+            f"seed {seed} differs",
+            *(f"  {part!r:.900}" for part in (request, server.plan, direct, hosted)),
+            sep="\n",
+            flush=True,
+        )
     return direct == hosted
 
 
@@ -142,7 +158,9 @@ def main(binary, seed="0", cases="300"):
     threading.Thread(target=server.serve_forever, daemon=True).start()
     origin, binary = f"http://127.0.0.1:{server.server_port}", Path(binary).resolve()
     prepare(origin)
-    with subprocess.Popen([binary, "up", "--no-dashboard"], cwd=PROJECT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as host:
+    with subprocess.Popen(
+        [binary, "up", "--no-dashboard"], cwd=PROJECT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+    ) as host:
         try:
             if not any(b"Ctrl" in line for line in host.stdout):
                 sys.exit("the host has not started")

@@ -44,13 +44,14 @@ def to_keep(trees: list[ast.Module], function: str) -> list[str]:
 
 
 def changed(trees: list[ast.Module]) -> list[str]:
-    """Returns the names of the lasting variables that a turn seems to change, beginning with those of a conversation."""
+    """Returns the lasting variables that a turn seems to change, beginning with those of a conversation."""
     tops = {name: value for tree in trees for name, value in variables(tree.body).items()}
     nodes = [node for tree in trees for node in nodes_in(tree)]
     own = {node.attr for node in nodes if isinstance(node, ast.Attribute) and last_name(node.value) == "self"}
     found = {name for name in map(_changed, nodes) if name in tops or name in own or _OF_CONVERSATION.search(name)}
     found |= {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
-    found |= {name for name, value in tops.items() if isinstance(value, ast.Call) and _REMEMBERING.fullmatch(last_name(value))}
+    made = {name: last_name(value) for name, value in tops.items() if isinstance(value, ast.Call)}
+    found |= {name for name, maker in made.items() if _REMEMBERING.fullmatch(maker)}
     return sorted(found, key=lambda name: (not _OF_CONVERSATION.search(name), name))
 
 

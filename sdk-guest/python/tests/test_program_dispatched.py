@@ -72,7 +72,13 @@ def test_an_answer_without_a_ruled_call_needs_no_judge(steps, functions, mode):
 def test_a_request_is_repeated_with_the_state_and_the_body_of_the_judge(steps):
     steps += [
         {"next": "call", "calls": [["0", "own/pay", "{}"]]},
-        {"next": "repeat", "text": "", "held": "h", "state": "s", "expects": {"replies": {"0": {"text": "denied: never"}}}},
+        {
+            "next": "repeat",
+            "text": "",
+            "held": "h",
+            "state": "s",
+            "expects": {"replies": {"0": {"text": "denied: never"}}},
+        },
         {"next": "send", "body": '{"new": 1}', "differs": True, "state": "s", "expects": {"state": "s"}},
         {"next": "finish", "text": "judged", "expects": {"held": "h"}},
     ]

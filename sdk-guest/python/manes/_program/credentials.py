@@ -1,4 +1,4 @@
-"""Removes a native program's credentials from data before it is encoded or cut, after which the host could not find them."""
+"""Removes a native program's credentials from data before an encoding or a cut hides them from the host."""
 
 import json
 

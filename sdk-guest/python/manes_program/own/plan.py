@@ -87,7 +87,9 @@ class Plan:
             "known": sorted(outside | {each.name for each in self._inside if each.is_tool}),
             "plain": sorted({each.name for each in self._inside if not each.is_tool}),
             "written": sorted({*tools.dispatched(self._nodes(), [])} & {*self._patterns}),
-            "exact": [name for name in self._patterns if "*" not in name and name not in outside and self._judges_answers],
+            "exact": [
+                name for name in self._patterns if "*" not in name and name not in outside and self._judges_answers
+            ],
             "functions": self._abouts,
             "edits": {self._path(file): self.edits[file] for file in sorted(self.edits)},
         }

@@ -1,4 +1,4 @@
-"""The value of a header is bytes, which the host passes as a text: UTF-8, with a character for private use for any other byte."""
+"""The host passes the bytes of a header as text: UTF-8, with a character for private use for any other byte."""
 
 _ESCAPES = {0xDC00 + byte: 0xEF00 + byte for byte in range(0x80, 0x100)}
 _BYTES = {escape: surrogate for surrogate, escape in _ESCAPES.items()}
