@@ -3,29 +3,22 @@
 
 use crate::authority::Authority;
 use crate::models::{Destination, ModelExchange, error_response};
-use crate::news::{HTTP, News, Reporter};
-use crate::route::{Route, may_be_model};
-use bytes::Bytes;
-use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, HOST, UPGRADE};
-use http::{Method, Request, Response, StatusCode};
-use http_body_util::combinators::UnsyncBoxBody;
-use http_body_util::{BodyExt as _, Full, Limited};
+use crate::news::{News, Reporter};
+use crate::outgoing::{Body, Failure, Outgoing};
+use crate::route::Route;
+use http::header::{HOST, UPGRADE};
+use http::{Method, Request, Response};
+use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use manes_engine::content::header;
-use manes_engine::content::native::JsonBytes;
 use manes_llm::Judge;
 use manes_policy::classifier::{request_facts, url_parts};
-use serde::Deserialize;
-use serde_json::json;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::LazyConfigAcceptor;
-
-pub(crate) type Failure = Box<dyn std::error::Error + Send + Sync>;
-pub(crate) type Body = UnsyncBoxBody<Bytes, Failure>;
 
 const TLS_HANDSHAKE: u8 = 22;
 /// What a binding puts into the variables for the keys of providers.
@@ -33,32 +26,6 @@ const PLACEHOLDER: &str = "held-by-the-host";
 /// These headers concern one connection. The host also could not search a compressed answer for secrets.
 const OF_THE_HOST: &str = "accept-encoding connection content-length expect host http2-settings keep-alive proxy-authorization \
     proxy-connection te transfer-encoding upgrade";
-
-#[derive(Deserialize)]
-pub(crate) struct Answer {
-    pub(crate) result: Result<Served, Refusal>,
-}
-
-#[derive(Deserialize)]
-pub(crate) struct Served {
-    pub(crate) status: u16,
-    headers: Vec<(String, String)>,
-    body: JsonBytes,
-}
-
-#[derive(Deserialize)]
-pub(crate) enum Refusal {
-    Denied(String),
-    Invalid(String),
-    Unavailable(String),
-}
-
-/// A request without its body.
-pub(crate) struct Outgoing {
-    pub(crate) method: Method,
-    url: String,
-    headers: Vec<(String, String)>,
-}
 
 #[derive(Clone)]
 pub(crate) struct Interceptor {
@@ -227,64 +194,5 @@ impl Interceptor {
             );
             self.reporter.warn(text).await;
         }
-    }
-}
-
-pub(crate) fn whole(content: impl Into<Bytes>) -> Body {
-    Full::new(content.into())
-        .map_err(Failure::from)
-        .boxed_unsync()
-}
-
-impl Outgoing {
-    fn objection_to_compression(&self) -> Option<String> {
-        let mut names = self.headers.iter().map(|(name, _)| name);
-        (names.any(|name| CONTENT_ENCODING == **name) && may_be_model(&self.url)).then(|| {
-            "a request to a model is compressed, so Manes cannot apply the `own/` rules to its tools; turn off the client's compression of requests".to_owned()
-        })
-    }
-
-    pub(crate) async fn send(&self, reporter: &Reporter, body: Vec<u8>) -> Result<Answer, Failure> {
-        let Self {
-            method,
-            url,
-            headers,
-        } = self;
-        let args = json!([{ "method": method.as_str(), "url": url, "headers": headers, "body": JsonBytes::from(body) }]);
-        let line = reporter.start(HTTP, args).await.recv().await;
-        Ok(serde_json::from_str(&line.ok_or("the turn has ended")?)?)
-    }
-}
-
-impl Answer {
-    pub(crate) fn response(self, method: &Method) -> Result<Response<Body>, Failure> {
-        let (status, why) = match self.result {
-            Ok(served) => return served.response(method),
-            Err(Refusal::Denied(why)) => (StatusCode::FORBIDDEN, why),
-            Err(Refusal::Invalid(why)) => (StatusCode::BAD_REQUEST, why),
-            Err(Refusal::Unavailable(why)) => (StatusCode::BAD_GATEWAY, why),
-        };
-        Ok(Response::builder()
-            .status(status)
-            .body(whole(format!("Manes: {why}\n")))?)
-    }
-}
-
-impl Served {
-    pub(crate) fn text(self) -> Result<String, Failure> {
-        Ok(String::from_utf8(self.body.decode().unwrap_or_default())?)
-    }
-
-    fn response(self, method: &Method) -> Result<Response<Body>, Failure> {
-        // The body is shorter or longer than announced if the host has removed a secret from it.
-        let headers = self
-            .headers
-            .into_iter()
-            .filter(|(name, _)| method == Method::HEAD || CONTENT_LENGTH != **name);
-        let response = headers.fold(
-            Response::builder().status(self.status),
-            |response, (name, value)| response.header(name, header::bytes(&value)),
-        );
-        Ok(response.body(whole(self.body.decode().unwrap_or_default()))?)
     }
 }

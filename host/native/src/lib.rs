@@ -9,6 +9,7 @@ mod judging;
 mod labels;
 mod models;
 mod news;
+mod outgoing;
 mod process;
 mod route;
 mod setup;

@@ -2,8 +2,8 @@
 //!
 //! If an `http` grant covers the request, it goes to that server with its own key, and only the rules for own tools apply.
 
-use crate::intercept::{Answer, Body, Failure, Outgoing, whole};
 use crate::news::{Reporter, TOOL};
+use crate::outgoing::{Answer, Body, Failure, Outgoing, whole};
 use crate::route::Route;
 use bytes::Bytes;
 use futures_util::StreamExt as _;

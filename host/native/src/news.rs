@@ -139,7 +139,14 @@ impl Reporter {
             .as_ref()
             .is_some_and(|logins| logins.are_in(json))
         {
-            self.warn(format!("the ledger records a credential of the program's login, because its `{kind}` contains one")).await;
+            let place = match kind.as_str() {
+                END => "its result",
+                HTTP => "a request, outside the usual fields",
+                "log" | "stderr" | "stdout" => "its output",
+                "memory.put" => "its kept state",
+                _ => "a call of a model or a tool",
+            };
+            self.warn(format!("the ledger records a credential of the program's login, because the program has put it into {place}; see \"A program's own logins\" in docs/secrets.md")).await;
         }
     }
 

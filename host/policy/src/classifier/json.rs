@@ -8,6 +8,12 @@ use std::fmt;
 /// JSON without duplicate keys. Of two equal keys, some programs read the first one, and others the last one.
 pub(super) struct UniqueJson(pub(super) Json);
 
+/// True for JSON without duplicate keys.
+#[must_use]
+pub fn is_unambiguous(json: &str) -> bool {
+    serde_json::from_str::<UniqueJson>(json).is_ok()
+}
+
 impl<'de> Deserialize<'de> for UniqueJson {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(UniqueJsonVisitor)

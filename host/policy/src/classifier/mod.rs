@@ -55,6 +55,7 @@ pub use facts::{CallFacts, Classification, Effect, FileAccess};
 pub(crate) use facts::{excerpt, origin};
 pub use handle::{HandleFacts, RequestFacts, RequestPart};
 pub use http::{STAND_IN, request_facts};
+pub use json::is_unambiguous;
 pub use memory::{MEMORY, SCHEDULES};
 pub use native::PROCESS;
 pub(crate) use relay::extras;

@@ -18,6 +18,7 @@ use functions::{Claim, is_left_to_function};
 use history::{Allowed, Place, Refused};
 use manes_engine::content::json_text::{protected, repaired, restored, without_nan};
 use manes_engine::content::own::SERVER;
+use manes_policy::classifier::is_unambiguous;
 use manes_policy::grants::Grants;
 use manes_policy::wildcard::matches_text;
 use serde::{Deserialize, Serialize};
@@ -254,7 +255,8 @@ impl Judge {
         let (mut calls, mut allowed, mut verdicts) = (Vec::new(), Vec::new(), BTreeMap::new());
         let mut left = Vec::new();
         for call in found.iter().filter(|call| is_ruled(&call.name)) {
-            let given = serde_json::from_str::<Map<String, Json>>(&protected(&call.arguments));
+            let written = protected(&call.arguments);
+            let given = serde_json::from_str::<Map<String, Json>>(&written);
             let earlier = self
                 .refusals_at(&before)
                 .find_map(|each| each.reason_for(call));
@@ -265,6 +267,9 @@ impl Judge {
             ) {
                 (Err(_), ..) => {
                     Verdict::Refusal("invalid arguments: they must be a JSON object".to_owned())
+                }
+                _ if !is_unambiguous(&written) => {
+                    Verdict::Refusal("invalid arguments: a key occurs twice".to_owned())
                 }
                 (_, Some(reason), _) => Verdict::Refusal(reason.to_owned()),
                 (Ok(given), ..)

@@ -326,3 +326,12 @@ fn only_a_request_that_offers_a_ruled_tool_meets_an_objection() {
     ));
     assert!(!objects(json!({ "tools": [{ "name": "pay" }] })));
 }
+
+#[test]
+fn a_call_with_two_values_for_one_argument_is_refused() {
+    let mut call = function_call(5);
+    call["arguments"] = json!(r#"{"amount":500,"amount":5}"#);
+    let (request, answer) = (json!({ "input": "Pay" }), json!({ "output": [call] }));
+    let got = Turn::default().answer(GuestFormat::Responses, &request, &answer);
+    assert_eq!(got, None);
+}
