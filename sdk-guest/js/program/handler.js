@@ -3,6 +3,7 @@
 import { Reject } from '../errors.js';
 import { people } from './frameworks/people.js';
 import { converse, historyAfter } from './frameworks/turns.js';
+import { UiMessage } from './frameworks/ui-message.js';
 import { filled, inputOf, messagesField, textOf } from './input.js';
 import { isChatStream, resultOf } from './response.js';
 import { settings } from './settings.js';
@@ -56,8 +57,10 @@ export async function askRoute(entry, route, shaped, event) {
     const isApart = shaped?.[field] === '{history}';
     const given = isApart ? turns.slice(0, -1) : messages;
     const body = { ...rest, ...shaped, [field]: given };
-    const result = await resultOf(await send(JSON.stringify(body)), resending(body, field));
-    return { result, history: isApart ? historyAfter(result, turns) : undefined };
+    const [response, reply] = [await send(JSON.stringify(body)), new UiMessage()];
+    const result = await resultOf(response, resending(body, field), reply);
+    if (isApart) return { result, history: historyAfter(result, turns) };
+    return { result, history: reply.history && [...turns, ...reply.history] };
   });
 }
 
@@ -65,10 +68,10 @@ export async function askRoute(entry, route, shaped, event) {
 function chatBody(messages, event) {
   const id = event.thread ?? event.flow;
   if (!program.hasParts) return { id, messages };
-  const withParts = messages.map(({ role, content }, index) => ({
+  const withParts = messages.map(({ role, content, parts }, index) => ({
     id: `${id}-${index}`,
     role,
-    parts: typeof content === 'string' ? [{ type: 'text', text: content }] : content,
+    parts: parts ?? (typeof content === 'string' ? [{ type: 'text', text: content }] : content),
   }));
   return { id, messages: withParts, trigger: 'submit-message' };
 }

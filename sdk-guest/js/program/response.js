@@ -1,6 +1,7 @@
 // Reads the response of a handler to its end, and makes a result of it.
 
 import { Reject } from '../errors.js';
+import { warnOnce } from './activation.js';
 import { UiMessage } from './frameworks/ui-message.js';
 
 const ERROR_CHARS_MAX = 2000;
@@ -35,8 +36,14 @@ export async function resultOf(response, resend, message = new UiMessage()) {
   if (isChatStream(response)) return textOfParts(lines, message, resend);
   // Early versions have no header for this format.
   return lines.length > 0 && lines.every((line) => NUMBERED.test(line))
-    ? textOfNumbered(lines)
+    ? textOfNumbered(lines, message)
     : text;
+}
+
+/** @type {<T>(stream: T) => T} */
+function raw(stream) {
+  warnOnce('the reply of the app has no text, so the result is its whole stream');
+  return stream;
 }
 
 /** @type {(reason: unknown) => Error} */
@@ -57,14 +64,16 @@ async function textOfParts(lines, message, resend) {
   }
   if (resend && message.decide()) return resultOf(await resend(message), resend, message);
   message.warnOfOpenCalls();
-  return message.text || parts;
+  return message.text || raw(parts);
 }
 
-/** @param {string[]} lines Without any text, they stay as they are. */
-function textOfNumbered(lines) {
+/** @type {(lines: string[], message: UiMessage) => string} Without any text, the lines stay as they are. */
+function textOfNumbered(lines, message) {
   /** @type {(code: string) => unknown[]} */
   const valuesOf = (code) =>
     lines.filter((line) => line[0] === code).map((line) => JSON.parse(line.slice(2)));
   for (const reason of valuesOf('3')) throw brokenOff(reason);
-  return valuesOf('0').join('') || lines.join('\n');
+  for (const line of lines.filter(([code]) => '09ae'.includes(code)))
+    message.addNumbered(line[0], JSON.parse(line.slice(2)));
+  return valuesOf('0').join('') || raw(lines.join('\n'));
 }

@@ -118,6 +118,34 @@ test('a route gets the body of `useChat` for a text, and an object as it is', as
   );
 });
 
+test('the next request to a route has the finished calls of tools, as that of `useChat`', async () => {
+  Object.assign(settings(), { route: 'POST /api/chat', thread: 'thread/a/' });
+  const after = async (thread, ...stream) => {
+    await ask(() => new Response(...stream), 'a', { thread });
+    return (await ask(echo, 'b', { thread }))[1].messages.slice(1, -1);
+  };
+  const chunks = [
+    { type: 'tool-input-available', toolCallId: 'c', toolName: 't', input: 1 },
+    { type: 'tool-output-available', toolCallId: 'c', output: 2 },
+  ];
+  const events = chunks.map((chunk) => `data: ${JSON.stringify(chunk)}\n\n`).join('');
+  const headers = { 'x-vercel-ai-ui-message-stream': 'v1' };
+  const [{ parts }] = await after('new', events, { headers });
+  assert.deepEqual(
+    parts.map(({ type, input, output }) => [type, input, output]),
+    [['tool-t', 1, 2]],
+  );
+  assert.match(logs[0].message, /has no text/);
+
+  program.hasParts = false;
+  const lines = '9:{"toolCallId":"c","args":1}\na:{"toolCallId":"c","result":2}\ne:{}\n0:"Two"\n';
+  const toolInvocations = [{ state: 'result', toolCallId: 'c', args: 1, result: 2 }];
+  assert.deepEqual(await after('old', lines), [
+    { role: 'assistant', content: '', toolInvocations },
+    { role: 'assistant', content: 'Two' },
+  ]);
+});
+
 test('a thread remembers its turns, and the history of a client only begins it', async () => {
   program.parameter = 'messages';
   settings().thread = 'thread/a/';

@@ -12,6 +12,10 @@ export class UiMessage {
   parts = [];
   /** @type {Map<string, Part>} The parts that later chunks continue. */
   #open = new Map();
+  /** @type {object[]} The messages that `useChat` makes of a stream before version 5, one for each step. */
+  steps = [];
+  /** @type {Part | undefined} */
+  #step;
 
   /** @param {Part} chunk */
   add(chunk) {
@@ -61,6 +65,27 @@ export class UiMessage {
 
   get text() {
     return this.parts.flatMap(({ type, text }) => (type === 'text' && text) || []).join('\n\n');
+  }
+
+  /** What the page would send back in the next turn, if that is more than the text. */
+  get history() {
+    if (this.steps.some((step) => 'toolInvocations' in step)) return this.steps;
+    const parts = this.parts.filter((part) => !part.toolCallId || part.state.startsWith('output'));
+    const hasCalls = parts.some((part) => part.toolCallId);
+    return hasCalls ? [{ role: this.role, content: this.text, parts }] : undefined;
+  }
+
+  /** @type {(code: string, value: any) => void} Adds a line of a stream before version 5. */
+  addNumbered(code, value) {
+    if (code === 'e') this.#step = undefined;
+    if (code === '9') this.#open.set(value.toolCallId, value);
+    if (code !== '0' && code !== 'a') return;
+    if (!this.#step) this.steps.push((this.#step = { role: this.role, content: '' }));
+    if (code === '0') this.#step.content += value;
+    else {
+      const call = { state: 'result', ...this.#open.get(value.toolCallId), ...value };
+      (this.#step.toolInvocations ??= []).push(call);
+    }
   }
 
   /** Asks people about the calls that need an approval. Returns whether there were any. */

@@ -33,7 +33,10 @@ export function answerTo(prompt, close) {
   const line = nextLine(prompt);
   if (line !== undefined) return line;
   if (!stdin.keyboard)
-    warnOnce(`the script asks for more input than the event has, and ends there: ${prompt}`);
+    warnOnce(
+      'the script asks for more input than the event has, and ends there, so a chat forgets its conversation unless ' +
+        `\`keep\` has "variables": ${prompt}`,
+    );
   close?.();
   return process.exit();
 }

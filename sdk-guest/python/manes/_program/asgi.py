@@ -9,7 +9,7 @@ from urllib.parse import quote, unquote
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import activation, cookies, kept, leftovers, replies, settings, turn, values, wsgi
+from manes._program import activation, cookies, kept, leftovers, replies, settings, turn, use_chat, values, wsgi
 
 Message = dict[str, Any]
 #: Characters of an error's body that the failure shows.
@@ -28,8 +28,9 @@ async def request(app: Any, event: Event, thread: kept.Thread) -> Draft:
     chat = turn.Turn(event)
     reply = await _request(app, event, thread, data | chat.fields())
     if isinstance(reply.data, str):
-        reply = values.draft(reply.topic, replies.text_of(reply.data, reply.content_type))
-        chat.keep_answer(str(reply.data))
+        text = replies.text_of(reply.data, reply.content_type)
+        chat.keep([*chat.messages, *(use_chat.with_calls(reply.data) or [{"role": "assistant", "content": text}])])
+        reply = values.draft(reply.topic, text)
     return reply
 
 

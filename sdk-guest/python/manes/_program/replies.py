@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from manes._failure import Reject
+from manes._program import activation
 
 _FIELDS = ("answer", "response", "reply", "content", "message", "output", "text", "token", "delta")
 #: The kinds of events with a piece of the text. Others are about tools or reasoning, or repeat the text.
@@ -18,12 +19,17 @@ def text_of(body: str, content_type: str) -> str:
     if content_type.endswith("json"):
         return _text(_parsed(body))[1] or body
     if lines and all(re.match(r'[\da-k]:["[{]', line) for line in lines):
-        return "".join(_numbered(lines)) or body
+        return "".join(_numbered(lines)) or _raw(body)
     if content_type != "text/event-stream":
         return body
     pieces = [piece for piece in _events(body) if piece[1]]
     # A last event with another field repeats the whole text.
-    return "".join(text for field, text in pieces if field == pieces[0][0]) or body
+    return "".join(text for field, text in pieces if field == pieces[0][0]) or _raw(body)
+
+
+def _raw(stream: str) -> str:
+    activation.warn_once("the reply of the app has no text, so the result is its whole stream")
+    return stream
 
 
 def _parsed(text: str) -> Any:
