@@ -16,7 +16,11 @@ def first_run(host: Host) -> None:
     project = host.project
     manifest = project.folder / "manes.toml"
     manifest.unlink()
-    expect_equal("obstacles", project.json("new", "ask", "--from", ".")["obstacles"], [])
+    draft = project.json("new", "ask", "--from", ".")
+    expect_equal("obstacles", draft["obstacles"], [])
+    if project.sample.library == "terminal":
+        expect("forgets the changes of `messages`" in str(draft["steps"]), "the draft does not name the conversation")
+        manifest.write_text(manifest.read_text().replace('keep = ["files"]', 'keep = ["variables", "files"]'))
     model = f'uses = "openai/{MODEL}"\nurl = "{project.mock.origin}/v1"\nkey = "secret:mock"'
     agent = re.split(r"\n\[model\.", manifest.read_text())[0]
     manifest.write_text(f'{agent}\n[model.default]\n{model}\n[secret.mock]\nenv = "MOCK_KEY"\n')

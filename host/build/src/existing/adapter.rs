@@ -6,40 +6,32 @@ use anyhow::{Context as _, Result};
 use serde_json::json;
 use std::fs::File;
 use std::io::Write as _;
+use std::path::Path;
 
-const PURPOSE: &str = "Manes calls this for each message. `history` lists the earlier ones, each with a `role` and a `content`.";
+const PURPOSE: &str = "Manes calls this for each message. `history` lists the earlier texts, each with a `role` and a `content`, but no calls of tools.";
 const ADVICE: &str =
     "Do here what the program's own front end does with a message, and return the answer.";
+const UNEDITED: &str = "this adapter does not call the program yet";
 
-/// Writes an adapter beside the source of `entry`, and returns it as an entry.
+/// Writes an adapter beside the source of `entry`, and returns it as an entry. It fails until somebody has edited it.
 ///
 /// # Errors
 /// The file exists already, or cannot be written.
-pub fn write_adapter(entry: &Entry) -> Result<Entry> {
-    let (source, is_script) = (
-        &entry.source,
-        entry.function == "__main__" || entry.route.is_some(),
-    );
-    let stem = source.file_stem().unwrap_or_default().to_string_lossy();
-    let is_name = |c: char| c.is_alphanumeric() || c == '_';
-    let is_path =
-        !is_script && entry.function.starts_with(is_name) && !entry.function.contains([' ', '=']);
-    let call = if is_path {
-        &entry.function
-    } else {
-        "your_function"
-    };
+pub fn write_adapter(entry: &Entry, folder: &Path) -> Result<Entry> {
+    let source = &entry.source;
     let (ending, text) = match Language::of_source(source) {
         Some(Language::Python) => {
-            let package = if source.with_file_name("__init__.py").is_file() {
-                "from . "
-            } else {
-                ""
-            };
+            let stem = source.file_stem().unwrap_or_default().to_string_lossy();
+            let code = std::fs::read_to_string(source).unwrap_or_default();
+            let is_in_package = code.lines().any(|line| line.starts_with("from ."))
+                || (source.with_file_name("__init__.py").is_file()
+                    && source.parent() != Some(folder));
+            let package = if is_in_package { "from . " } else { "" };
             (
                 "py",
                 format!(
-                    "{package}import {stem} as program\n\n\ndef answer(message, history):\n    \"\"\"{PURPOSE}\"\"\"\n    # {ADVICE}\n    return program.{call}(message)\n"
+                    "{package}import {stem} as program\n\n\ndef answer(message, history=()):\n    \"\"\"{PURPOSE}\"\"\"\n    # {ADVICE} For example:\n    \
+                     # return program.chat([*history, {{\"role\": \"user\", \"content\": message}}])\n    raise NotImplementedError(\"{UNEDITED}\")\n"
                 ),
             )
         }
@@ -55,7 +47,8 @@ pub fn write_adapter(entry: &Entry) -> Result<Entry> {
                     "mjs"
                 },
                 format!(
-                    "import * as program from {file};\n\n/** {PURPOSE} */\nexport async function answer({{ message, history }}) {{\n  // {ADVICE}\n  return program.{call}(message);\n}}\n"
+                    "import * as program from {file};\n\n/** {PURPOSE} */\nexport async function answer({{ message, history }}) {{\n  // {ADVICE} For example:\n  \
+                     // return program.chat([...history, {{ role: 'user', content: message }}]);\n  throw new Error('{UNEDITED}');\n}}\n"
                 ),
             )
         }

@@ -51,7 +51,8 @@ fn forgetting(name: &str, variables: &[String], has_history: bool) -> String {
         true => "take the conversation from the history that `input` passes".to_owned(),
         false => format!(
             "if the conversation is among them, pass it instead with input = {{ message = \"{{text}}\", history = \"{{history}}\" }} \
-             to a function with these parameters, which `manes new {name} --from . --adapter` writes"
+             to a function with these parameters, which `manes new {name} --from . --adapter` writes. That history has no calls of tools, \
+             whereas \"variables\" in `keep` restores most variables as they were"
         ),
     };
     format!("each turn starts the program anew, so it forgets the changes of {what}; {remedy}")

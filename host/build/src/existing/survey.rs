@@ -46,10 +46,12 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// True if `function` names this entry. A factory can be named without its parentheses.
+    /// True if `function` names this entry. A factory can be named without its parentheses, and a route as `POST /chat`.
     #[must_use]
     pub fn is_named(&self, function: &str) -> bool {
-        self.function == function || self.function.strip_suffix("()") == Some(function)
+        self.function == function
+            || self.function.strip_suffix("()") == Some(function)
+            || self.route.as_deref() == Some(function)
     }
 
     /// This entry with other arguments, as `Agent("fast").graph` is for `Agent().graph`. `None` if more than those differs.

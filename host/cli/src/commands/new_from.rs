@@ -54,7 +54,7 @@ pub(super) async fn write_manifest(
     };
     let entry = project.entry(&place, args.function.as_deref()).await?;
     let entry = match args.adapter {
-        true => existing::write_adapter(&entry)?,
+        true => existing::write_adapter(&entry, &project.folder)?,
         false => entry,
     };
     let language = language_of(&entry.source)?;
@@ -293,8 +293,9 @@ impl Project {
         let commands = |entries: &[Entry]| -> String {
             let command = |entry: &Entry| {
                 let source = self.relative(&entry.source).display().to_string();
+                let function = entry.route.as_ref().unwrap_or(&entry.function);
                 let [source, function] =
-                    [&source, &entry.function].map(|word| paths::shell_word(&render::plain(word)));
+                    [&source, function].map(|word| paths::shell_word(&render::plain(word)));
                 format!(
                     "\n  manes new {} --from {source} --function {function}{flag}   # {}",
                     self.name,
@@ -341,7 +342,7 @@ impl Project {
         let mut answer = String::new();
         std::io::stdin().read_line(&mut answer)?;
         if let ("a", false, Some(best)) = (answer.trim(), self.wants_adapter, entries.first()) {
-            return existing::write_adapter(best);
+            return existing::write_adapter(best, &self.folder);
         }
         let number: Option<usize> = match answer.trim() {
             "" => Some(1),

@@ -83,7 +83,7 @@ def run(name: str, main: Callable[[], object], event: Event, thread: kept.Thread
     if keyboard:
         keyboard.close()
     is_read = not keyboard or keyboard.questions or given.tell() or is_argument
-    if name.endswith("manes_command.py"):
+    if name.endswith("manes_command"):
         if not result().strip():
             activation.warn_once("the command has printed nothing, so the answer is empty")
         elif text and not is_read:

@@ -57,6 +57,9 @@ fn a_command_gets_the_text_as_an_argument_or_as_its_input() {
         let ran = project.manes("run a").arg(text).ok();
         assert_eq!(ran.stdout.trim(), text, "{command:?}");
     }
+    project.command(&["echo", "deaf"], "");
+    let told = project.manes("run a x").ok().stderr;
+    assert_has(told, "add `{text}` to `command`");
     project.replays("--program");
     for (command, problem) in [
         (&["sh", "-c", "echo half; exit 3"][..], "3"),

@@ -43,17 +43,9 @@ fn a_guess_is_named_and_an_adapter_passes_the_history(source: &'static str) {
     let Some(project) = Project::new(source) else {
         return;
     };
-    let (text, adapter, call) = match source {
-        "steps.py" => (
-            PYTHON,
-            "manes_adapter.py",
-            "[*history, {'role': 'user', 'content': message}]",
-        ),
-        _ => (
-            NODE,
-            "manes_adapter.mjs",
-            "[...history, { role: 'user', content: message }]",
-        ),
+    let (text, adapter) = match source {
+        "steps.py" => (PYTHON, "manes_adapter.py"),
+        _ => (NODE, "manes_adapter.mjs"),
     };
     project.write(source, text);
     let new = |options: &str| {
@@ -70,11 +62,14 @@ fn a_guess_is_named_and_an_adapter_passes_the_history(source: &'static str) {
     assert_has(&told, "forgets the changes of `messages`");
 
     let (told, manifest) = new("--function respond --adapter");
+    assert!(!told.contains("obstacle"), "{told}");
     assert_has(told, &format!("edit {adapter}"));
     let written = fs::read_to_string(project.desk.folder().join(adapter)).unwrap();
     project.write(
         adapter,
-        &written.replace("respond(message)", &format!("respond({call})")),
+        &written
+            .replace("# return program.chat", "return program.respond")
+            .replace("// return program.chat", "return program.respond"),
     );
     let agent = &manifest[manifest.find("[agent.a]").unwrap()..];
     let agent = agent.split("\n[model").next().unwrap();
