@@ -42,7 +42,7 @@ export async function resultOf(response, resend, message = new UiMessage()) {
 
 /** @type {<T>(stream: T) => T} */
 function raw(stream) {
-  warnOnce('the reply of the app has no text, so the result is its whole stream');
+  warnOnce('Manes finds no text in the reply of the app, so the result is its whole stream');
   return stream;
 }
 
@@ -75,5 +75,6 @@ function textOfNumbered(lines, message) {
   for (const reason of valuesOf('3')) throw brokenOff(reason);
   for (const line of lines.filter(([code]) => '09ae'.includes(code)))
     message.addNumbered(line[0], JSON.parse(line.slice(2)));
-  return valuesOf('0').join('') || raw(lines.join('\n'));
+  const pieces = valuesOf('0');
+  return (pieces.every((piece) => typeof piece === 'string') && pieces.join('')) || raw(lines.join('\n'));
 }

@@ -135,7 +135,7 @@ test('the next request to a route has the finished calls of tools, as that of `u
     parts.map(({ type, input, output }) => [type, input, output]),
     [['tool-t', 1, 2]],
   );
-  assert.match(logs[0].message, /has no text/);
+  assert.match(logs[0].message, /finds no text/);
 
   program.hasParts = false;
   const lines = '9:{"toolCallId":"c","args":1}\na:{"toolCallId":"c","result":2}\ne:{}\n0:"Two"\n';
@@ -144,6 +144,8 @@ test('the next request to a route has the finished calls of tools, as that of `u
     { role: 'assistant', content: '', toolInvocations },
     { role: 'assistant', content: 'Two' },
   ]);
+  const other = '0:{"text":"Two"}';
+  assert.deepEqual(await after('other', other), [{ role: 'assistant', content: other }]);
 });
 
 test('a thread remembers its turns, and the history of a client only begins it', async () => {

@@ -184,3 +184,11 @@ test('a patch fails if its library has changed', () => {
     /this version of lib\/b\.js/,
   );
 });
+
+test('a file of the top folder whose name is not in the code causes a warning', () => {
+  program.code = "readFile('optional.json')";
+  for (const name of ['optional.json', '.env', 'notes.txt'])
+    assert.throws(() => fs.readFileSync(`/app/${name}`), /ENOENT/);
+  assert.equal(logs.length, 1);
+  assert.match(logs[0].message, /cannot open notes\.txt/);
+});

@@ -52,8 +52,8 @@ class Host:
 
     async def send_async(self, request):
         try:
-            await asyncio.sleep(0 if self.answers else 1e6)
-        except asyncio.CancelledError:
+            await asyncio.wait_for(asyncio.sleep(0 if self.answers else 1e6), request.timeout)
+        except (asyncio.CancelledError, TimeoutError):
             self.cancelled += 1
             raise
         return self.send(request)

@@ -4,6 +4,7 @@ import asyncio
 import functools
 import operator
 import re
+from types import SimpleNamespace
 from typing import Annotated, TypedDict
 
 import pytest
@@ -288,3 +289,20 @@ def test_a_silent_loss_gets_one_warning(adapted, monkeypatch, thread, has_saver,
     graph = parallel(asking("a"), saver=InMemorySaver() if has_saver else None)
     activation(lambda: [graph.invoke({"words": []}, CONFIG) for _ in range(2)])
     assert all(word in line.message for word, line in zip(advice, testing.log(), strict=True))
+
+
+def test_an_error_that_the_agents_sdk_hides_causes_a_warning(monkeypatch):
+    agents = pytest.importorskip("agents")
+    from manes._program.agents import for_openai_agents
+    from manes._program.turn import Turn
+
+    agent, warnings = agents.Agent(name="shop"), []
+    item = SimpleNamespace(output=agents.default_tool_error_function(None, ValueError()))
+
+    async def run(*_, **options):
+        return SimpleNamespace(new_items=[item], to_input_list=list, last_agent=agent, final_output="Sorry")
+
+    monkeypatch.setattr(agents.Runner, "run", run)
+    monkeypatch.setattr(for_openai_agents.activation, "warn_once", warnings.append)
+    asyncio.run(for_openai_agents.run(agent, Turn(testing.event("ask", "Orders?"))))
+    assert "if it needs a context" in warnings[0]

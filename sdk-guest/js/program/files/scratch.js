@@ -51,13 +51,21 @@ function noteMissing(path, isListed = false) {
     warnOnce(`the program looks for ${name}, but was not given it, as ${reason ?? UNNAMED}`);
 }
 
-/** @type {<Result>(path: string, find: () => Result) => Result} */
-function explaining(path, find) {
+/** @param {string} path The build does not list the files of the top folder, and has only looked for those that the code names. */
+function noteUnnamed(path) {
+  const name = inProject(path) ?? '';
+  if (/^[^./][^/]*$/.test(name) && !isBuilding() && !program.code.includes(name))
+    warnOnce(`the program cannot open ${name}; if the project has it, note that ${UNNAMED}`);
+}
+
+/** @type {<Result>(path: string, find: () => Result, opens?: boolean) => Result} */
+function explaining(path, find, opens = false) {
   try {
     return find();
   } catch (/** @type {any} */ error) {
     if (error.payload !== 'no-entry' || inProject(path) === undefined) throw error;
     noteMissing(path);
+    if (opens) noteUnnamed(path);
     throw Object.assign(error, { payload: isBuilding() ? 'in-package' : 'not-given' });
   }
 }
@@ -71,7 +79,7 @@ class Root extends Folder {
   /** @type {Folder['openAt']} */
   openAt(links, path, how, access) {
     const open = () => super.openAt(links, path, how, access);
-    const opened = how.create ? open() : explaining(path, open);
+    const opened = how.create ? open() : explaining(path, open, !how.directory);
     const name = inProject(path);
     if (how.directory) noteMissing(path, true);
     if (access.write && `/${path}`.startsWith(`${HOME}/`) && !isBuilding())

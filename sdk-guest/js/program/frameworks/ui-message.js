@@ -79,7 +79,7 @@ export class UiMessage {
   addNumbered(code, value) {
     if (code === 'e') this.#step = undefined;
     if (code === '9') this.#open.set(value.toolCallId, value);
-    if (code !== '0' && code !== 'a') return;
+    if (code !== 'a' && (code !== '0' || typeof value !== 'string')) return;
     if (!this.#step) this.steps.push((this.#step = { role: this.role, content: '' }));
     if (code === '0') this.#step.content += value;
     else {

@@ -35,7 +35,7 @@ export function answerTo(prompt, close) {
   if (!stdin.keyboard)
     warnOnce(
       'the script asks for more input than the event has, and ends there, so a chat forgets its conversation unless ' +
-        `\`keep\` has "variables": ${prompt}`,
+        `\`keep\` has "variables"; its question is "${prompt}"`,
     );
   close?.();
   return process.exit();

@@ -19,7 +19,8 @@ def text_of(body: str, content_type: str) -> str:
     if content_type.endswith("json"):
         return _text(_parsed(body))[1] or body
     if lines and all(re.match(r'[\da-k]:["[{]', line) for line in lines):
-        return "".join(_numbered(lines)) or _raw(body)
+        texts = list(_numbered(lines))
+        return (all(isinstance(text, str) for text in texts) and "".join(texts)) or _raw(body)
     if content_type != "text/event-stream":
         return body
     pieces = [piece for piece in _events(body) if piece[1]]
@@ -28,7 +29,7 @@ def text_of(body: str, content_type: str) -> str:
 
 
 def _raw(stream: str) -> str:
-    activation.warn_once("the reply of the app has no text, so the result is its whole stream")
+    activation.warn_once("Manes finds no text in the reply of the app, so the result is its whole stream")
     return stream
 
 
@@ -40,13 +41,13 @@ def _parsed(text: str) -> Any:
     return value if isinstance(value, dict | list | str) else text
 
 
-def _numbered(lines: list[str]) -> Iterator[str]:
+def _numbered(lines: list[str]) -> Iterator[Any]:
     """Reads the stream of the AI SDK before version 5, such as ``0:"Hello"``."""
     for line in lines:
         if line[0] == "3":
             _fail(line[2:])
         if line[0] == "0":
-            yield str(_parsed(line[2:]))
+            yield _parsed(line[2:])
 
 
 def _events(body: str) -> Iterator[tuple[str, str]]:

@@ -1,8 +1,9 @@
-//! Shows once what a program's model has received. A wrong entry often runs without an error, but without its instructions or tools.
+//! Shows once for each entry what a program's model has received. A wrong entry often runs without an error, but without its instructions or tools.
 
 use crate::output::print_note;
 use crate::render;
 use manes_api::ActivationView;
+use manes_format::ids::Digest;
 use manes_runtime::manifest::{BUILD_FOLDER, Manifest};
 use std::fs::File;
 
@@ -11,16 +12,14 @@ const INSTRUCTIONS_CHARS_MAX: usize = 160;
 pub(super) fn print_once(manifest: &Manifest, attempts: &[ActivationView]) {
     for attempt in attempts {
         let name = &attempt.agent;
-        let mark = manifest
-            .folder
-            .join(BUILD_FOLDER)
-            .join(format!("{name}.briefed"));
-        if manifest
-            .agent
-            .get(name)
-            .is_none_or(|agent| agent.function.is_none())
-            || mark.exists()
-        {
+        let agent = manifest.agent.get(name);
+        let Some(agent) = agent.filter(|agent| agent.function.is_some()) else {
+            continue;
+        };
+        let entry = format!("{:?}", (&agent.source, &agent.function, &agent.route));
+        let mark = format!("{name}.{}.briefed", Digest::of(entry.as_bytes()).short());
+        let mark = manifest.folder.join(BUILD_FOLDER).join(mark);
+        if mark.exists() {
             continue;
         }
         let requests = attempt

@@ -10,12 +10,17 @@ from pydantic import TypeAdapter  # type: ignore[import-not-found]
 from manes._program import activation
 from manes._program.turn import Turn
 
+_FAILED = "An error occurred while running the tool"
+
 
 async def run(agent: Any, turn: Turn) -> Any:
     state = turn.state or {"items": [], "agent": agent.name}
     items = [*state["items"], *turn.history, {"role": "user", "content": turn.text}]
     context = _context(agent, state.get("context") or {})
     result = await Runner.run(_named(state["agent"], agent), items, context=context)
+    if any(str(getattr(item, "output", "")).startswith(_FAILED) for item in result.new_items):
+        advice = "; if it needs a context, call the agent in a function that makes one" if context is None else ""
+        activation.warn_once(f"a tool has raised an error, which the Agents SDK has turned into its result{advice}")
     turn.keep(
         {"items": result.to_input_list(), "agent": result.last_agent.name, "context": context}
     )

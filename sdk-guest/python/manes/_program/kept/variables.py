@@ -102,7 +102,8 @@ class Variables:
         """Returns the changes as JSON, and a description of each one that cannot be kept."""
         # A chat that calls itself for each turn has its variables in a new frame.
         for name, scope in _scopes().items():
-            if name in self._holders:
+            # A module may have the same path as a variable of its package.
+            if isinstance(self._holders.get(name), Scope):
                 self._holders[name].content = scope
         changed, lost = {}, list(self._unseen.changes())
         for path, holder in self._holders.items():
