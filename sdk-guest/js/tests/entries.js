@@ -125,15 +125,15 @@ test('the next request to a route has the finished calls of tools, as that of `u
     return (await ask(echo, 'b', { thread }))[1].messages.slice(1, -1);
   };
   const chunks = [
-    { type: 'tool-input-available', toolCallId: 'c', toolName: 't', input: 1 },
+    { type: 'tool-input-available', toolCallId: 'c', toolName: 't', input: 1, providerMetadata: {} },
     { type: 'tool-output-available', toolCallId: 'c', output: 2 },
   ];
   const events = chunks.map((chunk) => `data: ${JSON.stringify(chunk)}\n\n`).join('');
   const headers = { 'x-vercel-ai-ui-message-stream': 'v1' };
   const [{ parts }] = await after('new', events, { headers });
   assert.deepEqual(
-    parts.map(({ type, input, output }) => [type, input, output]),
-    [['tool-t', 1, 2]],
+    parts.map((part) => [part.type, part.input, part.output, part.callProviderMetadata]),
+    [['tool-t', 1, 2, undefined]],
   );
   assert.match(logs[0].message, /finds no text/);
 

@@ -291,12 +291,12 @@ def test_a_silent_loss_gets_one_warning(adapted, monkeypatch, thread, has_saver,
     assert all(word in line.message for word, line in zip(advice, testing.log(), strict=True))
 
 
-def test_an_error_that_the_agents_sdk_hides_causes_a_warning(monkeypatch):
+def test_a_lasting_handoff_and_an_error_that_the_agents_sdk_hides_cause_warnings(monkeypatch):
     agents = pytest.importorskip("agents")
     from manes._program.agents import for_openai_agents
     from manes._program.turn import Turn
 
-    agent, warnings = agents.Agent(name="shop"), []
+    agent, warnings = agents.Agent(name="shop", handoffs=[agents.Agent(name="till")]), []
     item = SimpleNamespace(output=agents.default_tool_error_function(None, ValueError()))
 
     async def run(*_, **options):
@@ -304,5 +304,8 @@ def test_an_error_that_the_agents_sdk_hides_causes_a_warning(monkeypatch):
 
     monkeypatch.setattr(agents.Runner, "run", run)
     monkeypatch.setattr(for_openai_agents.activation, "warn_once", warnings.append)
-    asyncio.run(for_openai_agents.run(agent, Turn(testing.event("ask", "Orders?"))))
-    assert "if it needs a context" in warnings[0]
+    turn = Turn(testing.event("ask", "Orders?"))
+    turn.state = {"items": [], "agent": "till"}
+    asyncio.run(for_openai_agents.run(agent, turn))
+    assert "begins at the agent till" in warnings[0]
+    assert "if it needs a context" in warnings[1]

@@ -168,6 +168,7 @@ test('a survey follows imports, and reports all obstacles at once', () => {
     key_variables: [],
     remembers: true,
     keep: [],
+    changed: [],
     uses_store: true,
     asks: true,
     mcp: { files: { command: ['npx', 'files'] }, bank: { url: 'https://bank.test/mcp' } },

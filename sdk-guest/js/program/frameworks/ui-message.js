@@ -70,7 +70,11 @@ export class UiMessage {
   /** What the page would send back in the next turn, if that is more than the text. */
   get history() {
     if (this.steps.some((step) => 'toolInvocations' in step)) return this.steps;
-    const parts = this.parts.filter((part) => !part.toolCallId || part.state.startsWith('output'));
+    // With its metadata, a part would refer to what the provider has stored, which needs a further grant.
+    const parts = this.parts
+      .filter(isPlain)
+      .map((part) => Object.entries(part).filter(([name]) => !name.endsWith('Metadata')))
+      .map((fields) => Object.fromEntries(fields));
     const hasCalls = parts.some((part) => part.toolCallId);
     return hasCalls ? [{ role: this.role, content: this.text, parts }] : undefined;
   }
@@ -113,6 +117,10 @@ export class UiMessage {
     }
   }
 }
+
+/** @type {(part: Part) => boolean} True unless only the provider can read it, or it is a call without a result. */
+const isPlain = ({ type, toolCallId, state, providerExecuted }) =>
+  toolCallId ? state.startsWith('output') && !providerExecuted : type !== 'reasoning';
 
 /** @type {(part: Part, approved: boolean) => unknown} */
 const respond = (part, approved) =>

@@ -17,7 +17,12 @@ async def run(agent: Any, turn: Turn) -> Any:
     state = turn.state or {"items": [], "agent": agent.name}
     items = [*state["items"], *turn.history, {"role": "user", "content": turn.text}]
     context = _context(agent, state.get("context") or {})
-    result = await Runner.run(_named(state["agent"], agent), items, context=context)
+    if (first := _named(state["agent"], agent)) is not agent:
+        activation.warn_once(
+            f"after a handoff, this turn begins at the agent {first.name}; "
+            f"if each turn should begin at {agent.name}, call that agent in a function"
+        )
+    result = await Runner.run(first, items, context=context)
     if any(str(getattr(item, "output", "")).startswith(_FAILED) for item in result.new_items):
         advice = "; if it needs a context, call the agent in a function that makes one" if context is None else ""
         activation.warn_once(f"a tool has raised an error, which the Agents SDK has turned into its result{advice}")
