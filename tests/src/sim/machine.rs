@@ -115,6 +115,11 @@ impl Machine {
         state.starts += 1;
     }
 
+    /// Lets the running machine be cut off at its next visit of a point.
+    pub fn plan_cut(&self, point: CutPoint) {
+        self.state().plan = Some((point, 0));
+    }
+
     /// Returns how often the machine was switched on.
     #[must_use]
     pub fn starts(&self) -> u64 {

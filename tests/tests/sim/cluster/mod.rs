@@ -71,7 +71,7 @@ fn suffer(cluster: &mut Cluster, fault: Fault, seed: &mut Seed) -> Result<()> {
         Fault::KillLeader | Fault::KillLeaderInAppend => {
             if let Fault::KillLeaderInAppend = fault {
                 let machine = cluster.machine(leader);
-                machine.start(Some((*seed.pick(&CutPoint::SHARED), 0)));
+                machine.plan_cut(*seed.pick(&CutPoint::SHARED));
                 cluster.run_until(SHORT_MS, |_| machine.is_off())?;
             }
             cluster.kill(leader);
