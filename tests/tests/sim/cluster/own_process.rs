@@ -4,6 +4,7 @@
 //! from `getrandom`, which the standard library lets a program replace. tokio also mixes in a counter of the process.
 
 use anyhow::{Context as _, Result, ensure};
+use manes_engine::scheduling::threads::AgentThreads;
 use parking_lot::{Condvar, Mutex};
 use std::cell::Cell;
 use std::process::Command;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use tokio::runtime::Builder;
 
 const VARIABLE: &str = "MANES_OWN_SEED";
+const THREADS_BEGIN_WITHIN: Duration = Duration::from_millis(500);
 const MARK: &str = "the result is ";
 
 thread_local! {
@@ -37,6 +39,14 @@ unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> is
     length as isize
 }
 
+/// The first host of a process starts the threads for streams, and each of them advances tokio's counter when it begins.
+fn start_lasting_threads() -> Result<()> {
+    let runtime = Builder::new_current_thread().build()?;
+    runtime.block_on(async { AgentThreads::new() })?;
+    std::thread::sleep(THREADS_BEGIN_WITHIN);
+    Ok(())
+}
+
 /// Starts `test` again in a new process, and returns the line that [`serve`] has computed there.
 pub(super) fn run(test: &str, seed: u64) -> Result<String> {
     let output = Command::new(std::env::current_exe()?)
@@ -60,6 +70,7 @@ pub(super) fn serve<T: Send>(
 ) -> Option<Result<()>> {
     let seed = std::env::var(VARIABLE).ok()?.parse().ok()?;
     Some(prepare().and_then(|prepared| {
+        start_lasting_threads()?;
         let simulation = move || {
             SEED.set(Some(seed));
             simulate(prepared, seed)
@@ -112,7 +123,10 @@ impl BlockingTurns {
 /// A runtime that ends waits for its threads.
 impl Drop for BlockingTurns {
     fn drop(&mut self) {
-        self.0.0.lock().is_theirs = true;
+        let mut turn = self.0.0.lock();
+        turn.is_theirs = true;
         self.0.1.notify_all();
+        // Otherwise a waiting task would race with the runtime's end.
+        self.0.1.wait_while(&mut turn, |turn| turn.threads > 0);
     }
 }
