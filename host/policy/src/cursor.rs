@@ -5,6 +5,10 @@
 //! that read or write outside the attempt stay strict. Local calls (clock, random, log) are
 //! answered per function, so that one additional `println` does not end the comparison.
 
+mod readings;
+
+pub use readings::Misfits;
+
 use crate::classifier::Effect;
 use crate::diff::{self, Difference};
 use crate::function::{BASE, FunctionId};
@@ -12,6 +16,7 @@ use manes_format::cbor::{CborError, CborReader, CborWriter};
 use manes_format::history::CallHistory;
 use manes_format::ids::Digest;
 use manes_format::value::{FunctionType, Value};
+use readings::{Readings, clock_of};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, VecDeque};
@@ -175,6 +180,9 @@ pub struct ReplayCursor {
     /// The last answer of each local function. An additional call of the function gets the same
     /// answer.
     last: BTreeMap<LocalQueue, RecordedCall>,
+    readings: Box<Readings>,
+    /// True after an outward call that differs from the recorded one.
+    has_diverged: bool,
     strictness: Strictness,
     matched: u64,
     /// The data that the arguments of the next calls may repeat.
@@ -197,6 +205,11 @@ impl ReplayCursor {
             strict: VecDeque::new(),
             local: BTreeMap::new(),
             last: BTreeMap::new(),
+            readings: match strictness {
+                Strictness::Exact => Box::default(),
+                Strictness::WhatIf => Box::new(Readings::new(&calls)),
+            },
+            has_diverged: false,
             strictness,
             matched: 0,
             history: CallHistory::default(),
@@ -231,6 +244,26 @@ impl ReplayCursor {
     #[must_use]
     pub fn left_at_end(&self) -> Option<u64> {
         self.left_at_end.filter(|_| self.strict.is_empty())
+    }
+
+    /// True if this is a what-if replay of an attempt that has read a clock.
+    #[must_use]
+    pub fn can_shift(&self) -> bool {
+        !self.readings.is_empty()
+    }
+
+    /// Lets each new log line give back this many of the readings that came right before it, of the wall clock and the monotonic one.
+    #[must_use]
+    pub fn sparing_readings(mut self, spared: [usize; 2]) -> Self {
+        self.readings.spared = spared;
+        self
+    }
+
+    /// How well the readings of the run have fitted the recorded ones so far.
+    #[must_use]
+    pub fn misfits(&self) -> Misfits {
+        self.readings
+            .misfits(!self.has_more() && !self.has_diverged)
     }
 
     /// Which calls must come in the recorded order.
@@ -269,6 +302,13 @@ impl ReplayCursor {
         let local =
             (effect == Effect::Local || recorded_as_local) && !writes_request_body(function, owner);
         let per_function = self.strictness == Strictness::WhatIf && local;
+        if self.can_shift() {
+            if let Some(reading) = clock_of(function).and_then(|clock| self.readings.take(clock)) {
+                self.matched += 1;
+                return Ok(reading);
+            }
+            self.watch_readings(function, &encoded, owner, per_function);
+        }
         let queue = if per_function {
             self.local.get_mut(&key)
         } else {
@@ -294,16 +334,38 @@ impl ReplayCursor {
                 call.add_to(&mut self.history);
                 Ok(call)
             }
-            Some(call) => Err(Box::new(Divergence::Call {
-                call: call.number,
-                difference: difference(&call, function, signature, args),
-                expected: call.text(signature, function),
-                actual: actual(),
-            })),
+            Some(call) => {
+                self.has_diverged = true;
+                Err(Box::new(Divergence::Call {
+                    call: call.number,
+                    difference: difference(&call, function, signature, args),
+                    expected: call.text(signature, function),
+                    actual: actual(),
+                }))
+            }
             None => Err(Box::new(Divergence::Extra {
                 call: number,
                 actual: actual(),
             })),
+        }
+    }
+
+    /// Tells the readings about a call that reads no clock.
+    fn watch_readings(
+        &mut self,
+        function: &FunctionId,
+        args: &[u8],
+        owner: Option<&str>,
+        is_local: bool,
+    ) {
+        let next_call = self.strict.front().map(|call| call.number);
+        self.readings
+            .write(function, args, next_call.unwrap_or(u64::MAX));
+        if !is_local || owner.is_some_and(|owner| owner != BASE) {
+            self.readings.interrupt();
+        }
+        if let Some(number) = next_call.filter(|_| !is_local) {
+            self.readings.pass(number);
         }
     }
 
@@ -324,6 +386,9 @@ impl ReplayCursor {
     /// Whether the recorded call with this number is the next one of `function`.
     #[must_use]
     pub fn is_next(&self, number: u64, function: &FunctionId) -> bool {
+        if let Some(clock) = clock_of(function).filter(|_| self.can_shift()) {
+            return self.readings.next_number(clock) == Some(number);
+        }
         let mut next = self
             .local
             .values()

@@ -8,6 +8,14 @@ use std::fmt;
 
 /// Name of the provider of the base world, in records and handles.
 pub const BASE: &str = "base";
+/// The name of the WASI provider.
+pub const WASI: &str = "wasi";
+
+/// True for the name of a capability, false for the base world and WASI.
+#[must_use]
+pub fn is_capability(provider: &str) -> bool {
+    ![BASE, WASI].contains(&provider)
+}
 
 /// A function of an interface, for example `[method]input-stream.read` in `wasi:io/streams@0.2`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

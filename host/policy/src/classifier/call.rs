@@ -6,6 +6,7 @@
 
 use super::facts::{CallFacts, Classification, Effect};
 use super::handle::HandleFacts;
+use crate::function::is_capability;
 use manes_format::value::{Handle, Value};
 use std::collections::BTreeMap;
 
@@ -61,10 +62,17 @@ impl<'a> ClassifiedCall<'a> {
         }
     }
 
+    /// A stream that a granted call of a capability has returned needs no further grant. The capability's own grants decide about its source.
+    fn of_capability(&self, place: usize, effect: Effect) -> Option<Classification> {
+        let facts = CallFacts::Base;
+        is_capability(&self.handle(place)?.provider).then_some(Classification { effect, facts })
+    }
+
     /// Classifies a read from the stream at `place`. Standard input is part of the base world. All
     /// other streams read from outside the attempt.
     pub(super) fn classify_read(&self, place: usize) -> Classification {
         match self.facts(place) {
+            None if let Some(read) = self.of_capability(place, Effect::Read) => read,
             Some(HandleFacts::Input {
                 from: CallFacts::Base,
             }) => Classification::local(),
@@ -87,6 +95,7 @@ impl<'a> ClassifiedCall<'a> {
     /// is checked as a write.
     pub(super) fn classify_write(&self, place: usize) -> Classification {
         match self.facts(place) {
+            None if let Some(write) = self.of_capability(place, Effect::Write) => write,
             Some(HandleFacts::Output {
                 to: CallFacts::Base,
             }) => Classification::local(),
