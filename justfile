@@ -26,6 +26,10 @@ hot-load: dev
     for language in zig js; do target/debug/manes setup $language; done
     MANES=target/debug/manes python3 examples/hot-load/demo.py
 
+# Add an agent to a shop on NATS, and kill its host 25 times while orders arrive.
+orders: dev
+    MANES=target/debug/manes NATS_SERVER="$(python3 tests/nats/server.py --install)" python3 examples/orders/demo.py
+
 # Build the host for development: `target/debug/manes` and `target/debug/manes-verify`.
 dev:
     cargo build {{workspace}} {{programs}}
@@ -107,11 +111,11 @@ bindings:
     MANES_UPDATE=1 cargo test {{workspace}} --lib the_sdk_has_the_bindings
 
 # Their messages do not have the paths of this machine. A test compares the hashes of their sources.
-# Write the components that are a part of `manes`: workflow, role, driver and the HTTP client.
+# Write the components that are a part of `manes`: workflow, role, driver, the HTTP client and the blobstore.
 components: setup
     cd guests && RUSTFLAGS="--remap-path-prefix=$(dirname "$PWD")=manes --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}/registry/src=crates" \
         cargo build --release --locked --target {{wasm}} --target-dir target/portable \
-        --package workflow --package role --package driver --package http-client --features workflow/exact-numbers,role/exact-numbers
+        --package workflow --package role --package driver --package http-client --package blobstore --features workflow/exact-numbers,role/exact-numbers
     host/build/store-components.sh guests/target/portable/{{wasm}}/release
 
 # Build the agents and capabilities as components.

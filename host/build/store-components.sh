@@ -4,7 +4,7 @@
 set -euo pipefail
 built=$1
 files=(guests/Cargo.toml guests/Cargo.lock)
-for name in workflow role driver http_client; do
+for name in workflow role driver http_client blobstore; do
     stored=host/build/${name/_/-}.wasm
     cp "$built/$name.wasm" "$stored"
     files+=("$stored")
