@@ -20,18 +20,19 @@ pub enum NativeReplay {
 }
 
 /// Result of comparing the fuel.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum FuelComparison {
     /// The fuel is equal.
     Equal,
     /// The fuel cannot be compared, for example because the attempt was recorded by another engine
     /// or the replay uses another component.
+    #[default]
     NotComparable,
 }
 
 /// Result of replaying one attempt.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ReplayReport {
     /// Id of the activation.
     #[schemars(with = "String")]
@@ -88,6 +89,13 @@ pub struct ReplayReport {
     /// What was checked, if the agent is a native program.
     #[serde(default)]
     pub native: Option<NativeReplay>,
+    /// The capability that has run instead of the agent, if any. After a `past_failure`, `difference` says what it does now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capability: Option<String>,
+    /// The clocks, `wall-clock` or `monotonic-clock`, that another component has read more or less often. Its times may then differ from
+    /// the recorded ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shifted_clocks: Vec<String>,
 }
 
 /// Which attempts of a flow to replay.

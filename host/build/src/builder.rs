@@ -7,7 +7,9 @@ use crate::lock::lock;
 use crate::sdk;
 use crate::sources::{BuildMethod, BuildRecord, BuildTarget, Sources, outdated, targets};
 use anyhow::{Context as _, Result, anyhow};
-use manes_manifest::{BUILD_FOLDER, Manifest, ROLE_COMPONENT, WORKFLOW_COMPONENT};
+use manes_manifest::{
+    BLOBSTORE_COMPONENT, BUILD_FOLDER, Manifest, ROLE_COMPONENT, WORKFLOW_COMPONENT,
+};
 use std::collections::BTreeMap;
 use std::os::fd::AsFd as _;
 use std::path::Path;
@@ -36,7 +38,8 @@ pub async fn refresh(manifest: &Manifest, home: &Path, report: impl Fn(&str)) ->
 /// # Errors
 /// A file cannot be written.
 pub fn write_own_components(manifest: &Manifest) -> Result<()> {
-    const COMPONENTS: [(&str, &[u8]); 2] = [
+    const COMPONENTS: [(&str, &[u8]); 3] = [
+        (BLOBSTORE_COMPONENT, include_bytes!("../blobstore.wasm")),
         (WORKFLOW_COMPONENT, include_bytes!("../workflow.wasm")),
         (ROLE_COMPONENT, include_bytes!("../role.wasm")),
     ];

@@ -8,20 +8,20 @@ use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
 use crate::call_path::CallPath;
 use crate::content::event::bindings::Agent;
 use crate::content::event::{Draft, Event, EventContent, EventData, Payload, WitFailure};
-use crate::content::native;
+use crate::content::{messaging, native};
 use crate::deploy::Deployment;
 use crate::journal::Journal;
 use crate::journal::background::BackgroundRunner;
 use crate::journal::scope::CallScope;
 use crate::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX, LimitKey, START_MS_MIN, STDERR_TAIL_BYTES};
-use crate::provider::{BoxFuture, GuestContext, GuestEnvironment, ProviderSet};
+use crate::provider::{BoxFuture, GuestContext, ProviderSet};
 use crate::recorded::bodies::EndBody;
 use crate::recorded::prior_calls::PriorCalls;
 use crate::sandbox::component::Backtrace;
-use crate::sandbox::guest;
 use crate::sandbox::preparation;
 use crate::sandbox::start::{Inputs, Start};
 use crate::sandbox::store_data::{StoreData, limit_fuel_after_record};
+use crate::sandbox::{broker, guest};
 use crate::scheduling::quota::{QuotaShare, Quotas};
 use manes_format::record::EndStatus;
 use manes_policy::classifier::{CallFacts, Classification, Effect};
@@ -372,8 +372,31 @@ async fn start_of(
     preparation::start(component, &deployment.name, inputs.as_ref(), &*clock).await
 }
 
-/// Gives the event to the handler of an agent or of a server.
+/// Gives the event to the guest. The messages that it publishes come before its other events.
 async fn call_handler(
+    deployment: &Deployment,
+    store: &mut Store<StoreData>,
+    instance: &Instance,
+    event: &Event,
+) -> wasmtime::Result<Result<Vec<Draft>, WitFailure>> {
+    if !deployment.config.contains_key(messaging::SETTING) {
+        return call_export(deployment, store, instance, event).await;
+    }
+    store.data_mut().broker = Some(Box::default());
+    let handler = deployment.component.export(messaging::HANDLER);
+    let returned = match handler.filter(|_| deployment.server().is_none()) {
+        Some(handler) => {
+            let delivery = broker::deliver(store, instance, &handler.name, &deployment.name, event);
+            Box::pin(delivery).await?
+        }
+        None => Box::pin(call_export(deployment, store, instance, event)).await?,
+    };
+    let published = store.data_mut().broker.take().unwrap_or_default().published;
+    Ok(returned.map(|drafts| published.into_iter().chain(drafts).collect()))
+}
+
+/// Calls the handler of an agent or of a server.
+async fn call_export(
     deployment: &Deployment,
     store: &mut Store<StoreData>,
     instance: &Instance,
@@ -472,16 +495,8 @@ fn used(store: &Store<StoreData>, fuel: u64) -> u64 {
 }
 
 fn call_path(deployment: &Deployment, attempt: u32, journal: &Journal) -> CallPath {
-    let environment = GuestEnvironment {
-        name: deployment.name.clone(),
-        section: deployment.section(),
-        env: deployment.variables(),
-        config: deployment.config.clone(),
-        attempt,
-        log_bytes_max: usize::try_from(deployment.limits.log_kib << 10).unwrap_or(usize::MAX),
-    };
     let guest = GuestContext::new(
-        environment,
+        deployment.environment(attempt),
         deployment.grants.clone(),
         journal.clone(),
         deployment.providers.clone(),

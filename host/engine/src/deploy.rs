@@ -5,11 +5,14 @@
 //! contracts, grants, limits, config, names (not values) of environment variables, and the engine.
 
 use crate::content::http::{INCOMING_HANDLER, SERVE_SETTING};
+use crate::content::messaging;
 use crate::content::shares::{self, Undivided};
-use crate::interface::Interface;
+use crate::interface::{Interface, InterfaceFunction};
 use crate::limits::{Limits, Renewed};
 use crate::provider::process::ProgramHost;
-use crate::provider::{Capabilities, ComponentConfig, GrantedFolders, HostProviders};
+use crate::provider::{
+    Capabilities, ComponentConfig, GrantedFolders, GuestEnvironment, HostProviders,
+};
 use crate::sandbox::component::{CompiledComponent, Server};
 use crate::sandbox::engine::LoadError;
 use crate::sandbox::engine::WasmEngine;
@@ -17,6 +20,7 @@ use crate::scheduling::threads::{AgentLoad, AttemptComputeTime};
 use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
+use manes_format::value::Shape;
 use manes_ledger::Entry;
 use manes_policy::classifier::MEMORY;
 use manes_policy::function::unversioned;
@@ -42,6 +46,17 @@ pub const VARIABLE_SETTINGS: &str = "manes.env.";
 pub const READS_SETTING: &str = "manes.reads";
 /// The setting of a capability with the descriptions of its functions, as a JSON object.
 pub const DESCRIPTIONS_SETTING: &str = "manes.descriptions";
+
+/// The setting with the granted interfaces for whose providers a component does not wait, as a JSON array.
+pub const OPTIONAL_SETTING: &str = "manes.optional";
+/// The setting with the buckets of `wasi:keyvalue` that a component shares with others, as a JSON array.
+pub const BUCKETS_SETTING: &str = "manes.buckets";
+
+/// The resources of the host that a capability can return to its caller.
+const STREAMS: [&str; 2] = [
+    "wasi:io/streams@0.2/input-stream",
+    "wasi:io/streams@0.2/output-stream",
+];
 
 /// Status of a deployment record: active.
 pub const ACTIVE: u64 = 0;
@@ -139,6 +154,20 @@ impl Deployment {
             .filter(|_| self.config.contains_key(SERVE_SETTING))
     }
 
+    /// The environment of the agent in an attempt.
+    #[must_use]
+    pub fn environment(&self, attempt: u32) -> GuestEnvironment {
+        GuestEnvironment {
+            name: self.name.clone(),
+            section: self.section(),
+            env: self.variables(),
+            config: self.config.clone(),
+            component: Some(self.component.clone()),
+            attempt,
+            log_bytes_max: usize::try_from(self.limits.log_kib << 10).unwrap_or(usize::MAX),
+        }
+    }
+
     /// The environment of its guests.
     #[must_use]
     pub fn variables(&self) -> Vec<(String, String)> {
@@ -198,6 +227,20 @@ impl Deployment {
             leaf,
         }
     }
+}
+
+/// The texts in a setting that is a JSON array.
+#[must_use]
+pub fn listed(config: &BTreeMap<String, String>, key: &str) -> Vec<String> {
+    let list = config.get(key).map(|json| serde_json::from_str(json));
+    list.and_then(Result::ok).unwrap_or_default()
+}
+
+/// True if a component with these settings cannot start without a provider of this granted interface.
+#[must_use]
+pub fn waits_for(config: &BTreeMap<String, String>, interface: &str) -> bool {
+    let mut optional = listed(config, OPTIONAL_SETTING).into_iter();
+    !optional.any(|name| name == interface || name == unversioned(interface))
 }
 
 /// The environment of a guest with these settings and granted variables. A granted variable replaces a setting.
@@ -386,7 +429,8 @@ pub fn load_agent(wasm: &WasmEngine, bytes: &[u8]) -> Result<Arc<CompiledCompone
 
 /// Checks that a component is an agent.
 pub fn check_agent(loaded: &CompiledComponent) -> Result<(), LoadError> {
-    if loaded.export(HANDLER).is_none() && loaded.server.is_none() {
+    let handlers = [HANDLER, messaging::HANDLER].map(|handler| loaded.export(handler));
+    if handlers.iter().all(Option::is_none) && loaded.server.is_none() {
         let help =
             "an agent exports it; with the Rust SDK, end the crate with `manes_sdk::agent!(Type);`";
         return Err(LoadError::Missing {
@@ -402,10 +446,21 @@ pub fn check_handler(
     loaded: &CompiledComponent,
     config: &ComponentConfig,
 ) -> Result<(), LoadError> {
+    let has_messaging = config.contains_key(messaging::SETTING);
+    if has_messaging {
+        messaging::check(loaded.imports.values().chain(loaded.exports.values()))
+            .map_err(|(item, reason)| LoadError::Unsupported { item, reason })?;
+    }
+    let handles_messages = loaded.export(messaging::HANDLER).is_some();
     let (handler, help) = match config.contains_key(SERVE_SETTING) {
         true => (
             INCOMING_HANDLER,
             "`serve = true` is for a component that does",
+        ),
+        false if handles_messages && has_messaging => return Ok(()),
+        false if handles_messages => (
+            HANDLER,
+            "it handles messages of wasmCloud, so add `messaging = true` to its section",
         ),
         false => (
             HANDLER,
@@ -436,29 +491,44 @@ pub fn check_capability(loaded: &CompiledComponent) -> Result<(), LoadError> {
         });
     }
     for interface in loaded.exports.values().filter(|i| is_offered(&i.name)) {
-        if let Some((_, foreign)) = interface
-            .resources
-            .iter()
-            .find(|(_, name)| !defined(loaded, name))
-        {
-            let reason = format!(
-                "it exports the resource {foreign} that it does not define; return bytes, text or \
-                 a resource of its own"
-            );
-            return Err(LoadError::Unsupported {
-                item: interface.name.clone(),
-                reason,
-            });
+        let unsupported = |reason| LoadError::Unsupported {
+            item: interface.name.clone(),
+            reason,
+        };
+        let resources = interface.resources.iter().map(|(_, name)| name);
+        for foreign in resources.filter(|name| !loaded.defines(name)) {
+            if !STREAMS.contains(&foreign.as_str()) {
+                return Err(unsupported(format!(
+                    "it exports the resource {foreign} that it does not define; return bytes, text, a stream or \
+                     a resource of its own"
+                )));
+            }
+            let takes_it = |function: &&InterfaceFunction| {
+                let mut params = function.signature.params.iter();
+                params.any(|(_, shape)| has_resource(shape, foreign))
+            };
+            if let Some(function) = interface.functions.values().find(takes_it) {
+                return Err(unsupported(format!(
+                    "its function {} takes a stream of the caller; return a stream instead, which the caller reads or writes",
+                    function.id.name
+                )));
+            }
         }
     }
     Ok(())
 }
 
-fn defined(loaded: &CompiledComponent, resource: &str) -> bool {
-    loaded
-        .exports
-        .values()
-        .any(|interface| interface.defines.iter().any(|name| name == resource))
+fn has_resource(shape: &Shape, resource: &str) -> bool {
+    let has = |inner: &Shape| has_resource(inner, resource);
+    match shape {
+        Shape::Own(name) | Shape::Borrow(name) => name == resource,
+        Shape::List(inner) | Shape::Option(inner) => has(inner),
+        Shape::Tuple(items) => items.iter().any(has),
+        Shape::Record(fields) => fields.iter().any(|(_, field)| has(field)),
+        Shape::Variant(cases) => cases.iter().flat_map(|(_, payload)| payload).any(has),
+        Shape::Result(ok, error) => ok.iter().chain(error).any(|inner| has(inner)),
+        _ => false,
+    }
 }
 
 /// True for interfaces that a component provides to other components.
@@ -494,6 +564,7 @@ pub fn mismatch(
             }
             None => vec![import],
             Some(other) if other.signature == wanted.signature => Vec::new(),
+            _ if offered.variants.get(function) == Some(&wanted.signature) => Vec::new(),
             Some(other) => {
                 vec![
                     import,

@@ -98,6 +98,10 @@ pub struct AgentSection {
     /// on TOPIC.done, and `attempts` is 1 unless you set it.
     #[serde(default)]
     pub serve: bool,
+    /// Serves [`wasmcloud:messaging`](other-hosts.md#messaging) with events. The component's handler gets the events of `subscribe`,
+    /// and answers on NAME.done. Its other messages need a grant in `publish`.
+    #[serde(default)]
+    pub messaging: bool,
     /// Topics that the agent subscribes to.
     #[schemars(length(min = 1), extend("examples" = [["hello.asked"]]))]
     pub subscribe: Vec<Pattern>,
@@ -129,6 +133,15 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = [["manes:table/table"], [{ "interface": "my:shop/orders", "on-unknown": "repeat", "effects": { "buy": "write" } }]]))]
     pub capabilities: Vec<CapabilityGrant>,
+    /// Further grants as in `capabilities`, for interfaces without whose provider the component starts too. A call of such an
+    /// interface then ends the attempt.
+    #[serde(default)]
+    #[schemars(with = "Vec<String>", extend("examples" = [["spin:postgres/postgres"]]))]
+    pub optional_capabilities: Vec<CapabilityGrant>,
+    /// The [buckets of `wasi:keyvalue`](other-hosts.md#key-value-storage) that the component shares with all others that list them.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["default"]]))]
+    pub buckets: Vec<String>,
     /// Language models that the agent may use, as [rules](rules.md).
     #[serde(default)]
     #[schemars(extend("examples" = [["default"]]))]
@@ -203,6 +216,9 @@ impl AgentSection {
             args: None,
             route: None,
             serve: false,
+            messaging: false,
+            optional_capabilities: Vec::new(),
+            buckets: Vec::new(),
             input: None,
             store: None,
             store_index: Vec::new(),

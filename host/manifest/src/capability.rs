@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// `[capability.NAME]`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(extend("anyOf" = [{ "required": ["source"] }, { "required": ["component"] }]))]
+#[schemars(extend("anyOf" = [{ "required": ["source"] }, { "required": ["component"] }, { "required": ["uses"] }]))]
 pub struct CapabilitySection {
     /// Path of the component file. It is never empty in a valid manifest.
     #[serde(default)]
@@ -26,6 +26,11 @@ pub struct CapabilitySection {
     /// The address in a registry, if `component` is a downloaded file.
     #[serde(skip)]
     pub package: Option<PathBuf>,
+    /// A capability that is a part of Manes, in the place of `component`. [`blobstore`](other-hosts.md#blobs) provides `wasi:blobstore`
+    /// on the one folder in `directories`.
+    #[serde(default)]
+    #[schemars(with = "String", extend("enum" = ["blobstore"]))]
+    pub uses: Option<String>,
     /// The main source file. Its extension names the language.
     #[serde(default)]
     pub source: Option<PathBuf>,
@@ -47,6 +52,15 @@ pub struct CapabilitySection {
     /// Interfaces of other capabilities that the capability may call.
     #[serde(default)]
     pub capabilities: Vec<CapabilityGrant>,
+    /// Further grants as in `capabilities`, for interfaces without whose provider the component starts too. A call of such an
+    /// interface then ends the attempt.
+    #[serde(default)]
+    #[schemars(with = "Vec<String>", extend("examples" = [["spin:postgres/postgres"]]))]
+    pub optional_capabilities: Vec<CapabilityGrant>,
+    /// The [buckets of `wasi:keyvalue`](other-hosts.md#key-value-storage) that the component shares with all others that list them.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["default"]]))]
+    pub buckets: Vec<String>,
     /// [Restrictions](rules.md#restrictions) on the capability's own calls, without `ask`.
     #[serde(default)]
     #[schemars(extend("examples" = [["DELETE api.example.com/ never"]]))]

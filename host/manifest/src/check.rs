@@ -81,6 +81,7 @@ impl Manifest {
         self.check_once()?;
         self.check_memory()?;
         self.check_front_door()?;
+        self.check_nats()?;
         self.check_sign_in()?;
         self.check_user_secrets()?;
         self.check_components()?;

@@ -15,6 +15,9 @@ pub const WORKFLOW_COMPONENT: &str = ".manes/build/host/workflow.wasm";
 /// The component of roles.
 pub const ROLE_COMPONENT: &str = ".manes/build/host/role.wasm";
 
+/// The component of `uses = "blobstore"`.
+pub const BLOBSTORE_COMPONENT: &str = ".manes/build/host/blobstore.wasm";
+
 /// The files of an agent or a capability, as the manifest names them.
 #[derive(Debug, Clone, Copy)]
 pub struct ComponentFiles<'a> {

@@ -15,11 +15,13 @@ mod documents;
 pub mod dotenv;
 mod front_door;
 mod grants;
+mod imports;
 mod invalid;
 mod lock;
 mod memory;
 mod model;
 mod native;
+mod nats;
 mod needs;
 mod openapi;
 mod order;
@@ -51,7 +53,8 @@ pub use chat::ChatSection;
 pub use check::values::check_name;
 pub use code::CodeSection;
 pub use component::{
-    BUILD_FOLDER, ComponentFiles, ROLE_COMPONENT, WORKFLOW_COMPONENT, built_component,
+    BLOBSTORE_COMPONENT, BUILD_FOLDER, ComponentFiles, ROLE_COMPONENT, WORKFLOW_COMPONENT,
+    built_component,
 };
 pub use confinement::ProgramDirectory;
 pub use credentials::command::end_secret_commands;
@@ -64,6 +67,7 @@ pub use manes_policy::did_you_mean;
 pub use memory::MemorySection;
 pub use model::{CloudAuth, LOCAL_CONCURRENCY, ModelPrice, ModelSection};
 pub use native::{EmbeddingModels, NativeCapabilities};
+pub use nats::{NatsFormat, NatsInput, NatsOutput, NatsSection, NatsStart, PassedHeader};
 pub use openapi::{ApiFiles, OpenApiSection};
 pub use outside::{OutsideSection, outside_name};
 pub use partition::Partition;
@@ -209,6 +213,8 @@ pub struct Manifest {
     /// [webhooks](front-door.md#webhooks).
     #[schemars(transform = schema::named)]
     pub webhook: BTreeMap<String, WebhookSection>,
+    /// [Your own subjects and streams](subjects.md) on NATS, as sources and targets of events.
+    pub nats: NatsSection,
     /// [Notifications](approvals.md#notifications) about new questions, by the name of the group in `[people.NAME]`.
     #[schemars(transform = schema::named)]
     pub notify: BTreeMap<String, NotifySection>,
@@ -294,6 +300,13 @@ impl Manifest {
         {
             add_result(&mut self.results, topic.as_str());
         }
+        if self
+            .agent
+            .get(name)
+            .is_some_and(AgentSection::has_messaging)
+        {
+            add_result(&mut self.results, name);
+        }
         remove_repeated(&mut self.results);
         self.capability.extend(
             other
@@ -318,6 +331,13 @@ impl Manifest {
         section.component = self.resolve(&section.component);
         section.directories = self.directories(&section.directories);
         Some(section)
+    }
+
+    /// The settings of the agent or capability with this name.
+    #[must_use]
+    pub fn settings_of(&self, name: &str) -> Option<&BTreeMap<String, String>> {
+        let of_agent = self.agent.get(name).map(|agent| &*agent.config);
+        of_agent.or_else(|| Some(&self.capability.get(name)?.config))
     }
 
     /// Makes a path of the manifest absolute.

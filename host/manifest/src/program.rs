@@ -91,21 +91,28 @@ impl AgentSection {
 
     fn publish_done(&mut self) -> Result<(), Invalid> {
         let key = if self.serve { "serve" } else { "function" };
-        for topic in &self.subscribe {
+        for topic in self.subscribe.clone() {
             let done = format!("{topic}.done");
-            let grant = done.parse().map_err(|_| {
-                Invalid::key("subscribe", format!("the results of `{key}` are events on TOPIC.done, which {topic} would receive too; use `*` instead of `>`"))
-            })?;
-            // The manifest may have a grant with conditions for the topic.
-            let is_granted = self
-                .publish
-                .iter()
-                .any(|own| own.to_string().split(' ').next() == Some(&done));
-            if !is_granted {
-                self.publish.push(grant);
+            if !self.grant_topic(&done) {
+                let why = format!(
+                    "the results of `{key}` are events on TOPIC.done, which {topic} would receive too; use `*` instead of `>`"
+                );
+                return Err(Invalid::key("subscribe", why));
             }
         }
         Ok(())
+    }
+
+    /// Adds a topic to `publish`, unless the manifest already grants it, perhaps with conditions. Returns false if it is invalid.
+    pub(super) fn grant_topic(&mut self, topic: &str) -> bool {
+        let Ok(grant) = topic.parse() else {
+            return false;
+        };
+        let mut granted = self.publish.iter();
+        if !granted.any(|own| own.to_string().split(' ').next() == Some(topic)) {
+            self.publish.push(grant);
+        }
+        true
     }
 
     /// The first key that only a program can have.

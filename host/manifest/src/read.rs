@@ -112,6 +112,7 @@ impl Manifest {
         let written: Option<toml::Value> = toml::from_str(text).ok();
         let in_order = DeTable::parse_recoverable(text).0.into_inner();
         self.add_programs(written.as_ref(), &in_order)?;
+        self.add_imports()?;
         self.add_roles(&in_order)?;
         self.add_workflows()?;
         self.add_toolboxes()?;

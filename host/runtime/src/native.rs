@@ -24,6 +24,8 @@ use std::future::ready;
 use std::sync::Arc;
 use tokio::sync::mpsc::WeakSender;
 
+pub(crate) use keyvalue::has_interface as has_keyvalue;
+
 /// The capabilities of the host itself.
 pub(crate) fn of_host(
     context: &HostContext,

@@ -6,9 +6,11 @@
 //! call, the decisions that follow from the deployment's grants (`judged`), the records of the
 //! emitted events, the end and its reason (`compare`), and the fuel if the engine is the same.
 
+mod capability;
 mod compare;
 mod current;
 mod decisions;
+mod readings;
 
 pub use manes_api::{FuelComparison, NativeReplay, ReplayReport};
 
@@ -27,7 +29,7 @@ use manes_engine::journal::{AttemptContext, CallObserver, Journal, ObservedCall,
 use manes_engine::limits::FUEL_AFTER_END;
 use manes_engine::provider::HostProviders;
 use manes_engine::provider::process::ProgramHost;
-use manes_engine::providers::host_providers;
+use manes_engine::providers::{Incomplete, host_providers};
 use manes_engine::recorded::calls::MissingRecord;
 use manes_engine::recorded::prior_calls::PriorCalls;
 use manes_engine::sandbox::component::CompiledComponent;
@@ -40,7 +42,6 @@ use manes_ledger::records::Records;
 use manes_native::Purpose;
 use manes_own::{Agent, Machine};
 use manes_policy::cursor::{Divergence, ReplayCursor, Strictness};
-use manes_policy::stack::Frame;
 use manes_system::System;
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -56,6 +57,14 @@ pub enum ReplayError {
     /// A body of the attempt's records is missing or malformed.
     #[error(transparent)]
     Missing(#[from] MissingRecord),
+    /// The records lack something that the replay of a capability needs.
+    #[error(transparent)]
+    Incomplete(#[from] Incomplete),
+    /// Only the code of agents is exported.
+    #[error(
+        "the records lack the component of {0}, as every export does; replay the flow where its ledger is, or add --current or --component FILE"
+    )]
+    Capability(String),
     /// A record to which the attempt refers is missing.
     #[error("the {0} of this attempt is not in the ledger")]
     Absent(&'static str),
@@ -303,6 +312,11 @@ impl Replayer {
         } else {
             recorded_calls
         };
+        let attempt = u32::try_from(subject.attempt).unwrap_or(u32::MAX);
+        let journal = |cursor| Journal::replaying(subject.clone(), self.system.clone(), cursor);
+        let trial =
+            async |journal| drop(run_quietly(deployment.clone(), &event, attempt, &journal).await);
+        let cursor = Box::pin(readings::fit(cursor, journal, trial)).await;
         let stop = self.until.map(|call| Stop {
             call,
             counts_as_recorded: self.current.is_some(),
@@ -312,7 +326,6 @@ impl Replayer {
         let journal = Journal::replaying(subject.clone(), self.system.clone(), cursor)
             .with_observer(observer.clone())
             .until(stop);
-        let attempt = u32::try_from(subject.attempt).unwrap_or(u32::MAX);
         if self.logs {
             tracing::info!(target: "replay", agent = %subject.agent, "attempt {attempt} of activation {}", subject.activation.short());
         }
@@ -330,9 +343,8 @@ impl Replayer {
         {
             let journal =
                 Journal::replaying(subject.clone(), self.system.clone(), cursor).until(Some(stop));
-            run.stack = script_stack(deployment, &event, attempt, &journal)
-                .await
-                .unwrap_or(run.stack);
+            let asked = run_quietly(deployment, &event, attempt, &journal).await;
+            run.stack = asked.script_stack.unwrap_or(run.stack);
         }
         let imposed = imposed && !(self.current.is_some() && fails_instead(expected, &run));
         let past_failure =
@@ -420,6 +432,8 @@ impl Replayer {
             stack: run.stack,
             stderr: run.stderr,
             last_call: run.last_call.map(|call| *call),
+            capability: None,
+            shifted_clocks: journal.shifted_clocks(past_failure.is_some() || imposed),
             past_failure,
             would_emit,
             native,
@@ -446,12 +460,13 @@ fn last_stop(run: &AttemptResult, stop: Option<Stop>) -> Option<Stop> {
     }
 }
 
-async fn script_stack(
+/// Runs an attempt without its log and its native program.
+async fn run_quietly(
     mut deployment: Deployment,
     event: &Event,
     attempt: u32,
     journal: &Journal,
-) -> Option<Vec<Frame>> {
+) -> AttemptResult {
     (deployment.limits.log_kib, deployment.native) = (0, None);
     Box::pin(attempt::run(
         &deployment,
@@ -461,7 +476,6 @@ async fn script_stack(
         PriorCalls::default(),
     ))
     .await
-    .script_stack
 }
 
 fn inputs(recorded: &AttemptRecord) -> Result<(Event, DeploymentBody), ReplayError> {

@@ -342,8 +342,8 @@ impl CallPath {
         let outcome = match answer {
             JournalAnswer::Recorded(recorded) => {
                 self.take_recorded(&call, classification, &args, &recorded)?;
-                let outcome = self.replayed(function, &recorded)?;
                 boxed(|| self.repeat_output(&call, &args)).await;
+                let outcome = self.replayed(function, &recorded)?;
                 self.recall(&function.id, &args, outcome.as_ref());
                 if let Some(outcome) = &outcome {
                     self.providers

@@ -8,7 +8,6 @@ use super::call::{CallPath, blame};
 use super::perform::UNRECORDED;
 use crate::abort::AbortReason;
 use crate::interface::{CallForm, InterfaceFunction};
-use crate::journal::scope::CallScope;
 use crate::journal::{CallRecord, Stop};
 use crate::provider::{BASE, ProviderCall};
 use manes_format::value::Value;
@@ -56,10 +55,12 @@ fn readable(value: &Value) -> Value {
 impl CallPath {
     /// Passes a replayed line on to the log and to the end of standard error. The guest still gets the recorded result.
     pub(super) async fn repeat_output(&mut self, call: &CallRecord<'_>, args: &[Value]) {
+        // The output of a program that runs as a tool, and its exit, are its result.
+        let is_exit = call.function.unversioned() == "wasi:cli/exit";
         if call.provider == BASE
-            && self.scope == CallScope::Agent
-            && is_output(&call.function)
-            && self.journal.is_replaying()
+            && (is_output(&call.function) || is_exit)
+            // A capability that is restored for a live attempt has a journal of its own.
+            && self.providers.guest().journal.is_replaying()
         {
             self.providers
                 .call(

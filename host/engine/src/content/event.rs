@@ -177,6 +177,26 @@ impl EventContent {
         }
     }
 
+    /// Data without a type, as JSON, text or bytes.
+    #[must_use]
+    pub fn recognised(data: Vec<u8>) -> Self {
+        let (content_type, data) = match String::from_utf8(data) {
+            Ok(text) if serde_json::from_str::<serde_json::Value>(&text).is_ok() => {
+                return Self::json(text);
+            }
+            Ok(text) => ("text/plain", EventData::Text(text)),
+            Err(bytes) => (
+                "application/octet-stream",
+                EventData::Bytes(bytes.into_bytes()),
+            ),
+        };
+        Self {
+            content_type: content_type.to_owned(),
+            data,
+            extensions: BTreeMap::new(),
+        }
+    }
+
     /// Checks the name of the only agent that handles the event. Envelopes keep this name forever, so it must not be a text.
     ///
     /// # Errors

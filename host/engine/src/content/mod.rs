@@ -7,6 +7,7 @@ pub mod http;
 pub mod inquiry;
 pub mod json_text;
 pub mod memory_keys;
+pub mod messaging;
 pub mod native;
 pub mod own;
 pub mod pictures;

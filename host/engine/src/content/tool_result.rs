@@ -60,3 +60,6 @@ pub(crate) fn text_mut(result: &mut Value) -> Option<&mut String> {
         _ => None,
     }
 }
+
+/// The words between the name of a tool and the reason, in the error of a component that has trapped.
+pub(crate) const CRASHED: &str = " has crashed: ";

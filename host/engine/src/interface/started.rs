@@ -119,8 +119,7 @@ pub(crate) fn add_started(imports: &mut BTreeMap<String, Interface>) -> Result<(
             .or_insert_with(|| Interface {
                 name: format!("{interface}.0"),
                 functions: BTreeMap::new(),
-                resources: Vec::new(),
-                defines: Vec::new(),
+                ..Interface::default()
             });
         imported
             .functions

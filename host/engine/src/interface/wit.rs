@@ -53,9 +53,7 @@ fn interface(resolve: &Resolve, id: InterfaceId) -> Result<Interface, WitError> 
         .ok_or_else(|| WitError("an interface without a name".to_owned()))?;
     let mut interface = Interface {
         name: name.clone(),
-        functions: BTreeMap::new(),
-        resources: Vec::new(),
-        defines: Vec::new(),
+        ..Interface::default()
     };
     let Some(definition) = resolve.interfaces.get(id) else {
         return Ok(interface);

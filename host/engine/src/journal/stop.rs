@@ -1,7 +1,7 @@
 //! The call before which a replay stops.
 
 use super::{Journal, JournalMode};
-use manes_policy::cursor::ReplayCursor;
+use manes_policy::cursor::{Misfits, ReplayCursor};
 use manes_policy::function::FunctionId;
 
 /// Where and how a replay stops.
@@ -29,6 +29,19 @@ impl Journal {
             true => self.with_cursor(|cursor| cursor.is_next(stop.call, function)) == Some(true),
             false => stop.call == call,
         })
+    }
+
+    /// How well the clock readings of a what-if replay have fitted the recorded ones so far.
+    #[must_use]
+    pub fn misfits(&self) -> Misfits {
+        self.with_cursor(ReplayCursor::misfits).unwrap_or_default()
+    }
+
+    /// The clocks whose readings may have gone to other places than in the recorded run. `goes_on` is true for a run that continues after the
+    /// end of the record.
+    #[must_use]
+    pub fn shifted_clocks(&self, goes_on: bool) -> Vec<String> {
+        self.misfits().shifted(goes_on)
     }
 
     /// Looks at the calls that a replay has not made yet.

@@ -37,8 +37,8 @@ pub use futures_util::future::BoxFuture;
 use manes_format::ids::{Digest, FlowId};
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
-pub use manes_policy::function::BASE;
 use manes_policy::function::FunctionId;
+pub use manes_policy::function::{BASE, WASI, is_capability};
 use manes_policy::grants::{EffectClaims, Functions};
 use restore::PastCall;
 use std::any::Any;
@@ -47,8 +47,6 @@ use std::fmt::Debug;
 use std::future::ready;
 use std::sync::Arc;
 
-/// The name of the WASI provider.
-pub const WASI: &str = "wasi";
 /// Stands for the provider in the handles of a server's request and response. No section can have this name.
 pub(crate) const EXCHANGE: &str = ":exchange";
 
@@ -301,12 +299,6 @@ impl From<wasmtime::Error> for ProviderFailure {
             None => Self::Trap(trap_text(&error)),
         }
     }
-}
-
-/// True for the name of a capability, false for the base world and WASI.
-#[must_use]
-pub fn is_capability(provider: &str) -> bool {
-    ![BASE, WASI].contains(&provider)
 }
 
 /// True for the drafts of WASI that need no grant: `wasi:logging` and `wasi:config`.

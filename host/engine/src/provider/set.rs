@@ -7,7 +7,7 @@ use super::past::Past;
 use super::restore::PastCall;
 use super::{
     BASE, Capabilities, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
-    ProviderFailure, SendableSecrets, WASI, is_draft,
+    ProviderFailure, SendableSecrets, WASI, is_capability, is_draft,
 };
 use crate::abort::AbortReason;
 use crate::journal::CallRecord;
@@ -58,6 +58,14 @@ impl HostProviders {
 
 fn is_request(function: &FunctionId) -> bool {
     function.name == "send" && function.unversioned() == REQUESTS
+}
+
+/// True for the call that asks when a capability's stream is ready. Such a stream [waits in its other
+/// calls](crate::providers::ComponentCapability), so the base world answers with a pollable that is always ready.
+fn watches_capability(function: &FunctionId, owner: &str) -> bool {
+    is_capability(owner)
+        && function.name.ends_with(".subscribe")
+        && function.unversioned() == "wasi:io/streams"
 }
 
 /// The name of the instance that answers a call. Started requests need no instance of the WASI bridge.
@@ -159,6 +167,7 @@ impl ProviderSet {
             // All pollables of the base world are ready. So it can answer a poll alone, even if
             // other providers own some of the pollables.
             arg.handles(&mut |handle| match (&owner, handle.provider.as_str()) {
+                (None, provider) if watches_capability(function, provider) => owner = Some(BASE),
                 (None, provider) => owner = Some(provider),
                 (Some(_), BASE) if function.name == "poll" => owner = Some(BASE),
                 (Some(_), _) => {}
@@ -205,6 +214,7 @@ impl ProviderSet {
     pub fn may_pass(function: &FunctionId, provider: &str, owner: &str) -> bool {
         // The base world answers a mixed poll from its own pollables and does not use the others.
         owner == provider
+            || watches_capability(function, owner)
             || (provider == BASE
                 && function.name == "poll"
                 && function.unversioned() == "wasi:io/poll")
@@ -231,6 +241,13 @@ impl ProviderSet {
 
     /// Performs a call.
     pub async fn call(&mut self, provider: &str, call: ProviderCall<'_>) -> ProviderAnswer {
+        if provider == NONE && self.capability(NONE).is_none() {
+            let interface = &call.function.interface;
+            let message = format!(
+                "no capability provides {interface}; add a section [capability.NAME] whose component exports it, or load that capability"
+            );
+            return Err(ProviderFailure::Ended(AbortReason::Guest(message))).into();
+        }
         match self
             .instance(instance_name(provider, call.function), call.agent_call)
             .await

@@ -2,6 +2,11 @@
 //! store, limits and grants. The calls that it makes are recorded as children of the agent's call
 //! that it serves.
 
+mod replay;
+mod streams;
+
+pub use replay::{CapabilityRun, Incomplete, RunEnd, ServedInstance, served_instances};
+
 use super::instance::ComponentInstance;
 use crate::abort::{AbortReason, BEFORE_LAST_WORDS};
 use crate::call_path::CallPath;
@@ -22,7 +27,7 @@ use crate::sandbox::store_data::StoreData;
 use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;
 use manes_format::record::EndStatus;
-use manes_format::value::Value;
+use manes_format::value::{Origin, Value};
 use manes_policy::classifier::Effect;
 use manes_policy::cursor::{ReplayCursor, Strictness};
 use manes_policy::function::plain_name;
@@ -36,7 +41,7 @@ use std::sync::Arc;
 const WORDS_BYTES_MAX: usize = 1024;
 
 /// A deployed capability component.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct ComponentCapability {
     /// Its name in the manifest, in records and in handles.
     pub name: String,
@@ -151,6 +156,14 @@ impl ComponentCapability {
         self
     }
 
+    /// The same capability for a run whose output nobody should see.
+    #[must_use]
+    pub fn without_log(&self) -> Self {
+        let mut quiet = self.clone();
+        quiet.limits.log_kib = 0;
+        quiet
+    }
+
     /// The kind of section from which it comes.
     #[must_use]
     pub fn kind(&self) -> &str {
@@ -177,6 +190,20 @@ impl ComponentCapability {
             .await
     }
 
+    /// Its environment while it serves this agent.
+    #[must_use]
+    pub fn environment(&self, agent: &str) -> GuestEnvironment {
+        GuestEnvironment {
+            name: format!("{agent}/{}", self.name),
+            section: format!("[{}.{}]", self.kind(), self.name),
+            env: deploy::variables(&self.config, &self.env),
+            config: self.config.clone(),
+            component: Some(self.component.clone()),
+            attempt: 1,
+            log_bytes_max: usize::try_from(self.limits.log_kib << 10).unwrap_or(usize::MAX),
+        }
+    }
+
     fn call_path(
         &self,
         caller: &GuestContext,
@@ -185,14 +212,9 @@ impl ComponentCapability {
     ) -> CallPath {
         let journal = caller.journal.clone();
         let attempt = journal.subject();
-        let section = format!("[{}.{}]", self.kind(), self.name);
         let environment = GuestEnvironment {
-            name: format!("{}/{}", attempt.agent, self.name),
-            section: section.clone(),
-            env: deploy::variables(&self.config, &self.env),
-            config: self.config.clone(),
             attempt: u32::try_from(attempt.attempt).unwrap_or(u32::MAX),
-            log_bytes_max: usize::try_from(self.limits.log_kib << 10).unwrap_or(usize::MAX),
+            ..self.environment(&attempt.agent)
         };
         let guest = GuestContext::new(
             environment,
@@ -203,7 +225,7 @@ impl ComponentCapability {
         .with_folders(self.folders.clone());
         let scope = CallScope::Capability {
             name: self.name.clone(),
-            section,
+            section: guest.environment.section.clone(),
             parent: agent_call,
             served: Digest::default(),
         };
@@ -233,6 +255,7 @@ impl ComponentCapability {
         Ok(Box::new(CapabilityInstance {
             instance: ComponentInstance::new(&self.name, store, instance, exports),
             component: self.component.clone(),
+            lent: BTreeMap::new(),
             blame,
         }))
     }
@@ -252,8 +275,8 @@ impl Blame {
     /// is a question for the operator.
     fn assign(&self, failure: ProviderFailure) -> ProviderFailure {
         let message = match failure {
-            ProviderFailure::Ended(AbortReason::Ledger(why)) => {
-                return ProviderFailure::Ended(AbortReason::Ledger(why));
+            ProviderFailure::Ended(AbortReason::Ledger(_) | AbortReason::Diverged(_)) => {
+                return failure;
             }
             // The question stays the same for the agent and the capability: a retry would not know
             // more.
@@ -281,6 +304,8 @@ impl Blame {
 pub(super) struct CapabilityInstance {
     instance: ComponentInstance<StoreData>,
     component: Arc<CompiledComponent>,
+    /// The places of the [streams](streams) in its table of handles, by the origins of the caller's handles.
+    lent: BTreeMap<Origin, u32>,
     blame: Blame,
 }
 
@@ -297,10 +322,7 @@ impl CapabilityInstance {
         if call.function.name != "list-tools" {
             call_path.journal().subject().shared.slot.pin();
         }
-        let outcome = self
-            .instance
-            .call(call.function, call.number, call.args)
-            .await;
+        let outcome = self.enter(call).await;
         let call_path = &mut self.instance.data_mut().call_path;
         // The calls of a capability end before the call that they serve.
         let closed = call_path.close(outcome.is_ok()).await;

@@ -146,6 +146,12 @@ impl<T: Send> ComponentInstance<T> {
         }
     }
 
+    /// Takes a returned resource of the host out of the store, and returns its number in the instance's table of handles.
+    pub(super) fn take_imported(&mut self, handle: &Handle) -> wasmtime::Result<u32> {
+        let any = self.returned.find(handle, HandlePassing::Own)?;
+        Ok(any.try_into_resource_dynamic(&mut self.store)?.rep())
+    }
+
     fn function(&mut self, id: &FunctionId) -> wasmtime::Result<ExportedFunction<T>> {
         if let Some(found) = self.functions.get(id) {
             return Ok(found.clone());

@@ -5,6 +5,7 @@ mod code;
 mod component;
 mod connect;
 mod dial;
+mod empty_bodies;
 mod functions;
 mod instance;
 pub mod introspection;
@@ -17,7 +18,9 @@ mod tools;
 mod wasi;
 
 pub use base::BaseWorld;
-pub use component::ComponentCapability;
+pub use component::{
+    CapabilityRun, ComponentCapability, Incomplete, RunEnd, ServedInstance, served_instances,
+};
 pub use functions::FunctionToolbox;
 pub use instance::ComponentInstance;
 pub use stub::{StubbedProvider, with_stubs};

@@ -25,7 +25,7 @@ use manes_policy::grants::{EffectClaims, Rule};
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::sync::{Arc, OnceLock};
 
@@ -288,7 +288,10 @@ fn defect(failure: &ProviderFailure) -> Option<&str> {
 impl ToolInstance {
     async fn answer(&self, mut call: ProviderCall<'_>) -> ProviderAnswer {
         match std::mem::take(&mut call.args).as_slice() {
-            [] => self.available(call).await.map(Some).into(),
+            [] => self
+                .available(call)
+                .await
+                .unwrap_or_else(|failure| Err(failure).into()),
             [Value::String(name), Value::String(arguments)] => {
                 let answer = self.call_tool(call, name, arguments).await;
                 answer.unwrap_or_else(|failure| Err(failure).into())
@@ -300,9 +303,15 @@ impl ToolInstance {
         }
     }
 
-    /// All tools for which the agent has a rule.
-    async fn available(&self, call: ProviderCall<'_>) -> Result<Value, ProviderFailure> {
+    /// All tools for which the agent has a rule. A note names the rules that find no tool.
+    async fn available(&self, call: ProviderCall<'_>) -> Result<ProviderAnswer, ProviderFailure> {
         let grants = self.guest.grants.clone();
+        // A program creates some of its tools only when it runs.
+        let names_tool = |rule: &&Rule| {
+            let server = rule.name().split('/').next().unwrap_or_default();
+            !server.contains('*') && server != own::SERVER
+        };
+        let mut lacking = Vec::from_iter(grants.tools.iter().filter(names_tool));
         let servers: Vec<String> = self.visible().map(str::to_owned).collect();
         let mut available = Vec::new();
         for server in servers {
@@ -318,6 +327,7 @@ impl ToolInstance {
             };
             for mut tool in tools.iter().cloned() {
                 let name = format!("{server}/{}", tool_name(&tool));
+                lacking.retain(|rule| !rule.matches(&name));
                 let Value::Record(fields) = &mut tool else {
                     continue;
                 };
@@ -330,7 +340,16 @@ impl ToolInstance {
                 available.push(tool);
             }
         }
-        Ok(Value::List(available))
+        let mut answer = ProviderAnswer::from(Ok(Some(Value::List(available))));
+        if !lacking.is_empty() {
+            let names = BTreeSet::from_iter(lacking.into_iter().map(Rule::name));
+            let warning = format!(
+                "runs without the granted tool {}, which nothing provides now; `manes doctor` and `manes tools` show why",
+                Vec::from_iter(names).join(", ")
+            );
+            answer.notes = Some(serde_json::json!({ "warning": warning }));
+        }
+        Ok(answer)
     }
 
     fn visible(&self) -> impl Iterator<Item = &str> {
@@ -459,7 +478,10 @@ impl ToolInstance {
             {
                 // An instance cannot be entered after a trap.
                 *used = UsedServer::default();
-                let crashed = error("failed", format!("the tool {name} has crashed: {why}"));
+                let crashed = error(
+                    "failed",
+                    format!("the tool {name}{}{why}", tool_result::CRASHED),
+                );
                 answer.outcome = crashed.outcome;
             }
             Ok(None) => {

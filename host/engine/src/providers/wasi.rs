@@ -7,6 +7,7 @@
 //! granted directories, and a dialler that checks each address.
 
 use super::dial::{Dialler, internal_error};
+use super::empty_bodies::EmptyBodies;
 use super::instance::ComponentInstance;
 use crate::abort::AbortReason;
 use crate::interface::Interface;
@@ -182,7 +183,10 @@ impl WasiBridge {
             .await
             .map_err(|error| fault(format!("{error:#}")))?;
         let instance = ComponentInstance::new(WASI, store, instance, compiled.exports.clone());
-        Ok(Box::new(WasiInstance(instance)))
+        Ok(Box::new(WasiInstance {
+            wasi: instance,
+            bodies: EmptyBodies::default(),
+        }))
     }
 }
 
@@ -231,11 +235,14 @@ impl ProviderFactory for WasiBridge {
 
 /// WASI for one guest.
 #[derive(Debug)]
-struct WasiInstance(ComponentInstance<WasiState>);
+struct WasiInstance {
+    wasi: ComponentInstance<WasiState>,
+    bodies: EmptyBodies,
+}
 
 impl WasiInstance {
     async fn perform(&mut self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
-        let Self(wasi) = self;
+        let Self { wasi, bodies } = self;
         let ProviderCall { function, args, .. } = call;
         wasi.data_mut().dialler.key = call.key;
         if let Some(refusal) = refuse_special_file(wasi, function, &args).await? {
@@ -245,7 +252,9 @@ impl WasiInstance {
             .first()
             .filter(|_| function.name.starts_with("[resource-drop]"))
             .cloned();
+        let instead_of_closed = bodies.before(function, &args);
         let outcome = wasi.call(function, call.number, args).await?;
+        let outcome = bodies.after(function, outcome, instead_of_closed);
         // Only an error of the call that sends a request says that it has changed nothing. A repeated one may have done so before.
         if let Some((fetch, method)) = wasi.data_mut().dialler.fetching.take()
             && let (Err(lack), false) = (fetch.await, call.is_repeated)

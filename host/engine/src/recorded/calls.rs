@@ -62,7 +62,7 @@ pub fn stored(records: &[Entry]) -> Result<Vec<RecordedCall>, MissingRecord> {
 }
 
 /// The calls in the records of one guest.
-pub(super) fn paired<'a>(
+pub(crate) fn paired<'a>(
     own: impl IntoIterator<Item = &'a Entry>,
 ) -> Result<Vec<RecordedCall>, MissingRecord> {
     let mut calls: BTreeMap<u64, RecordedCall> = BTreeMap::new();

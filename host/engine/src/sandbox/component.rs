@@ -30,7 +30,7 @@ mod server;
 mod stack;
 
 pub use comments::{Comments, read_comments};
-pub(crate) use contract::interfaces as host_interfaces;
+pub(crate) use contract::{function as host_function, interfaces as host_interfaces};
 pub use functions::{ExportedFunctions, FunctionTool};
 pub(crate) use program::Program;
 pub(crate) use server::Server;
@@ -126,6 +126,7 @@ impl CompiledComponent {
         let resources =
             interpose::link(&mut linker, engine, &component, &imports).map_err(invalid)?;
         let pre = linker.instantiate_pre(&component).map_err(invalid)?;
+        crate::content::messaging::add_tasks(&mut imports);
         let agent = AgentIndices::new(&pre).ok();
         let ty = component.component_type();
         let bare = ty.exports(engine).filter_map(|(name, item)| match item.ty {
@@ -171,6 +172,13 @@ impl CompiledComponent {
     #[must_use]
     pub fn export(&self, id: &str) -> Option<&Interface> {
         self.exports.get(id)
+    }
+
+    /// True if one of its exports defines the resource with this full name.
+    #[must_use]
+    pub fn defines(&self, resource: &str) -> bool {
+        let mut defined = self.exports.values().flat_map(|export| &export.defines);
+        defined.any(|name| name == resource)
     }
 
     /// The imported interfaces that neither the base world nor WASI provides. Capabilities have to
@@ -312,9 +320,7 @@ fn interface(
     let id = compatible(name);
     let mut interface = Interface {
         name: name.to_owned(),
-        functions: BTreeMap::new(),
-        resources: Vec::new(),
-        defines: Vec::new(),
+        ..Interface::default()
     };
     for (item, ty) in &items {
         check_name(item)?;

@@ -64,6 +64,7 @@ pub async fn instantiate(
             memory: memory.clone(),
             earlier_fuel: 0,
             exchange: None,
+            broker: None,
         },
     );
     store.limiter(|guest| &mut guest.meter);

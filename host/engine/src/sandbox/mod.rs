@@ -1,5 +1,6 @@
 //! Everything that drives wasmtime: compiling a component, defining its imports, and creating its instance.
 
+pub(crate) mod broker;
 pub mod component;
 pub mod engine;
 pub(crate) mod exchange;

@@ -2,6 +2,7 @@
 
 use crate::call_path::{CallPath, Meter};
 use crate::limits::FUEL_AFTER_END;
+use crate::sandbox::broker::Broker;
 use crate::sandbox::exchange::Exchange;
 use crate::sandbox::memory::GuestMemory;
 use std::sync::Arc;
@@ -20,6 +21,8 @@ pub struct StoreData {
     pub earlier_fuel: u64,
     /// The request and the response, if the guest is a `wasi:http` server.
     pub(crate) exchange: Option<Box<Exchange>>,
+    /// Present if the guest's messages are events.
+    pub(crate) broker: Option<Box<Broker>>,
 }
 
 /// Fills the fuel up again if the guest's last call has made progress.

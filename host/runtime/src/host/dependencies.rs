@@ -18,6 +18,18 @@ pub(super) struct GrantedComponent<'a> {
     pub(super) name: &'a str,
     pub(super) loaded: &'a CompiledComponent,
     pub(super) grants: &'a Grants,
+    pub(super) config: &'a BTreeMap<String, String>,
+}
+
+impl GrantedComponent<'_> {
+    /// The granted imports whose functions a provider has to answer.
+    pub(super) fn granted_imports(&self) -> impl Iterator<Item = String> {
+        let imports = self.loaded.foreign_imports();
+        let ids = imports
+            .filter(|interface| !interface.functions.is_empty())
+            .map(Interface::id);
+        ids.filter(|id| self.grants.grants_interface(id))
+    }
 }
 
 /// A capability component or a native capability, with the interfaces that it provides.
@@ -143,18 +155,13 @@ fn check_native_names(
 }
 
 /// Finds the capability that exports each interface that the part imports and was granted. The
-/// value is `None` if no capability exports it.
+/// value is `None` if no capability exports it. An optional interface is left out then.
 fn exporters(
     part: &GrantedComponent<'_>,
     all: &[Exporter<'_>],
 ) -> Result<BTreeMap<String, Option<String>>, HostError> {
     let mut found = BTreeMap::new();
-    for id in part
-        .loaded
-        .foreign_imports()
-        .map(Interface::id)
-        .filter(|id| part.grants.grants_interface(id))
-    {
+    for id in part.granted_imports() {
         let exports =
             |other: &&Exporter<'_>| other.name != part.name && other.interfaces.contains_key(&id);
         // A component of the manifest takes the place of a native capability.
@@ -185,7 +192,9 @@ fn exporters(
             }
             check_effects(part, &id, provider.interfaces)?;
         }
-        found.insert(id, provider.map(|provider| provider.name.to_owned()));
+        if provider.is_some() || deploy::waits_for(part.config, &id) {
+            found.insert(id, provider.map(|provider| provider.name.to_owned()));
+        }
     }
     Ok(found)
 }

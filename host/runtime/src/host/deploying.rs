@@ -162,8 +162,8 @@ impl Host {
         }
         let mut dependencies = resolve(
             &native,
-            &parts(&components.capabilities, &capability_grants),
-            &parts(&components.agents, &agent_grants),
+            &parts(&manifest, &components.capabilities, &capability_grants),
+            &parts(&manifest, &components.agents, &agent_grants),
         )?;
         if self.script.is_some() {
             // In a test, an agent does not wait for a missing capability. A stub answers its calls,
@@ -409,6 +409,7 @@ impl DeploymentPlan {
 }
 
 fn parts<'a>(
+    manifest: &'a Manifest,
     components: &'a BTreeMap<String, Arc<CompiledComponent>>,
     grants: &'a BTreeMap<String, Grants>,
 ) -> Vec<GrantedComponent<'a>> {
@@ -417,6 +418,7 @@ fn parts<'a>(
             name,
             loaded,
             grants: grants.get(name)?,
+            config: manifest.settings_of(name)?,
         })
     };
     components.iter().filter_map(part).collect()

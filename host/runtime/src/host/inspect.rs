@@ -1,8 +1,10 @@
 //! Inspects a component without deploying it: its imports and exports, its description of itself,
 //! and the grants that it would need.
 
+use super::lacks::{is_built_in, is_service};
 use crate::manifest::text;
 use manes_engine::content::http::INCOMING_HANDLER;
+use manes_engine::content::messaging;
 use manes_engine::deploy::{self, HANDLER};
 use manes_engine::interface::Interface;
 use manes_engine::provider::is_draft;
@@ -18,7 +20,7 @@ use manes_policy::function::unversioned;
 use manes_policy::host_package::{HostAccess, HostPackage};
 use manes_system::System;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use thiserror::Error;
 
@@ -106,16 +108,7 @@ pub async fn inspect(
     let description = value.as_ref().map(AgentDescription::from_value);
     let role = match (loaded.export(HANDLER), deploy::check_capability(&loaded)) {
         (Some(_), _) => Some("agent"),
-        // Interpreters also export helpers of their own, outside of any package.
-        (None, _)
-            if loaded.export(INCOMING_HANDLER).is_some()
-                && !loaded
-                    .exports
-                    .keys()
-                    .any(|name| name.contains(':') && deploy::is_offered(name)) =>
-        {
-            Some("agent")
-        }
+        (None, _) if is_only_handler(&loaded) => Some("agent"),
         (None, Ok(())) => Some("capability"),
         (None, Err(_)) => None,
     };
@@ -159,11 +152,22 @@ pub async fn inspect(
     })
 }
 
+/// True if the component handles requests or messages, and offers nothing else.
+fn is_only_handler(loaded: &CompiledComponent) -> bool {
+    let handlers = [INCOMING_HANDLER, messaging::HANDLER];
+    // Interpreters also export helpers of their own, outside of any package.
+    let is_other = |id: &String| {
+        id.contains(':') && deploy::is_offered(id) && !handlers.contains(&id.as_str())
+    };
+    handlers.iter().any(|id| loaded.export(id).is_some()) && !loaded.exports.keys().any(is_other)
+}
+
 /// Returns the source of an imported interface, see [`InterfaceView::from`].
 fn provided(interface: &Interface) -> &'static str {
     match HostPackage::of(&interface.name).map(HostPackage::access) {
-        None if is_draft(&interface.name) => "host",
-        None if interface.name.starts_with("wasi:keyvalue/") => "grant",
+        None if is_draft(&interface.name) || interface.functions.is_empty() => "host",
+        None if crate::native::has_keyvalue(&interface.id()) => "grant",
+        None if interface.id() == messaging::CONSUMER => "grant",
         None => "capability",
         Some(HostAccess::Always) => "host",
         Some(HostAccess::Granted) => "grant",
@@ -193,24 +197,38 @@ fn manifest(
         out += &text::list("publish", &description.publishes);
     } else if role == "agent" {
         out += &text::list("subscribe", &[name]);
-        out += "serve = true\n";
+        if loaded.export(INCOMING_HANDLER).is_some() {
+            out += "serve = true\n";
+        }
     }
-    let is_service = |name: &str| {
-        let packages = [
-            "manes:llm/",
-            "manes:tools/",
-            "manes:memory/",
-            "manes:schedule/",
-            "manes:flow/",
-        ];
-        packages.iter().any(|package| name.starts_with(package))
-    };
-    let foreign: Vec<String> = loaded
+    let sends_messages = role == "agent" && loaded.imports.contains_key(messaging::CONSUMER);
+    if sends_messages || (role == "agent" && loaded.export(messaging::HANDLER).is_some()) {
+        out += "messaging = true\n";
+        if loaded.export(messaging::HANDLER).is_some() {
+            out += "# The component handles messages. Write their subjects into `subscribe`.\n";
+        }
+    }
+    if sends_messages && description.is_none_or(|described| described.publishes.is_empty()) {
+        out += "# The component can send messages. Each subject except that of a reply needs a grant:\n\
+            # publish = [\"tasks.*\"]\n";
+    }
+    let (built_in, others): (Vec<String>, Vec<String>) = loaded
         .foreign_imports()
-        .map(|i| unversioned(&i.name).to_owned())
-        .filter(|name| !is_service(name) && !is_draft(name))
-        .collect();
-    out += &text::list("capabilities", &foreign);
+        .filter(|interface| !interface.functions.is_empty())
+        .map(Interface::id)
+        .filter(|id| !is_service(id) && !is_draft(id))
+        .filter(|id| !sends_messages || id != messaging::CONSUMER)
+        .partition(|id| is_built_in(id));
+    let names = |ids: &[String]| {
+        let names = BTreeSet::from_iter(ids.iter().map(|id| unversioned(id).to_owned()));
+        Vec::from_iter(names)
+    };
+    out += &text::list("capabilities", &names(&built_in));
+    if !others.is_empty() {
+        out += "# The component starts without these interfaces, but a call needs a [capability.NAME] that exports it.\n\
+            # Delete those that it never calls, and move the others to `capabilities`.\n";
+        out += &text::list("optional_capabilities", &names(&others));
+    }
     let imports_service = |name: &str| {
         let mut imports = loaded.foreign_imports();
         imports.any(|import| unversioned(&import.name) == name)
@@ -238,6 +256,12 @@ fn manifest(
     if imports("wasi:filesystem/") {
         out += "# The component can open files, but only in granted folders:\n\
             # directories = [{ host = \"data\", guest = \"/data\", access = \"read\" }]\n";
+    }
+    if imports("wasi:blobstore/") {
+        out += "# Manes includes a provider of wasi:blobstore, which needs a folder:\n\
+            # [capability.blobs]\n\
+            # uses = \"blobstore\"\n\
+            # directories = [{ host = \"blobs\", guest = \"/blobs\", access = \"read-write\" }]\n";
     }
     out.truncate(out.trim_end().len());
     out

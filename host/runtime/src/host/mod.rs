@@ -17,6 +17,7 @@ mod forks;
 mod idle_threads;
 pub mod inspect;
 mod kept;
+pub mod lacks;
 mod late_outcomes;
 mod leading;
 mod leaving;

@@ -3,7 +3,9 @@
 //! Such a host leaves out an agent whose rules it cannot decode, stops at an unknown key, and forgets the turns after a removed one.
 
 use super::{Host, HostError};
-use crate::manifest::Manifest;
+use crate::manifest::{BLOBSTORE_COMPONENT, Manifest};
+use manes_engine::content::messaging;
+use manes_engine::deploy::{BUCKETS_SETTING, OPTIONAL_SETTING};
 use manes_policy::grants::{CapabilityGrant, Grants};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -81,8 +83,12 @@ fn newest_features(manifest: &Manifest) -> BTreeSet<&'static str> {
             .values()
             .flat_map(|section| &section.steps)
     };
-    let names = manifest.agent.keys().chain(manifest.capability.keys());
-    let grants = Vec::from_iter(names.filter_map(|name| manifest.grants(name)));
+    let names = || manifest.agent.keys().chain(manifest.capability.keys());
+    let grants = Vec::from_iter(names().filter_map(|name| manifest.grants(name)));
+    let has_setting = |key: &str| {
+        let mut settings = names().filter_map(|name| manifest.settings_of(name));
+        settings.any(|settings| settings.contains_key(key))
+    };
     let mut budgets = grants.iter().flat_map(|grants| grants.budgets.all());
     let has_like = |json: serde_json::Value| json.to_string().contains(" like ");
     let features = [
@@ -102,6 +108,14 @@ fn newest_features(manifest: &Manifest) -> BTreeSet<&'static str> {
         ),
         ("`undo_with`", steps().any(|step| step.undo_with.is_some())),
         ("`partial`", steps().any(|step| step.partial)),
+        ("`[nats]`", manifest.nats != Default::default()),
+        ("`messaging`", has_setting(messaging::SETTING)),
+        ("`buckets`", has_setting(BUCKETS_SETTING)),
+        ("`optional_capabilities`", has_setting(OPTIONAL_SETTING)),
+        (
+            "the built-in blobstore",
+            (manifest.components()).any(|files| files.component.ends_with(BLOBSTORE_COMPONENT)),
+        ),
     ];
     let used = features.into_iter().filter(|(_, is_used)| *is_used);
     used.map(|(name, _)| name).collect()

@@ -304,6 +304,7 @@ impl PreparedManifest {
             source.fits(&loaded)?;
             let grants = manifest.grants(name).unwrap_or_default();
             check_imported(&GrantedComponent {
+                config: &BTreeMap::new(),
                 name,
                 loaded: &loaded,
                 grants: &grants,

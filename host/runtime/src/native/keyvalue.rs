@@ -1,4 +1,4 @@
-//! `wasi:keyvalue`, on the memory. Each component has its own buckets.
+//! `wasi:keyvalue`, on the memory. Each component has its own buckets, apart from those that its section shares.
 //!
 //! A replay runs no capability, and so could not collect its changes for the end of the attempt. Each change is therefore a write
 //! that takes effect at once, as in any other store.
@@ -7,23 +7,36 @@ mod bucket;
 
 use crate::activation::memory_writer::MemoryWriter;
 use bucket::Bucket;
-use manes_engine::interface::{WitError, parse_wit};
+use manes_engine::deploy::{self, BUCKETS_SETTING};
+use manes_engine::interface::{WitError, find_function, parse_wit};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall,
-    ProviderFailure,
+    BoxFuture, GuestContext, GuestEnvironment, NativeCapability, Provider, ProviderAnswer,
+    ProviderCall, ProviderFailure,
 };
-use manes_format::value::{Handle, Origin, Value};
+use manes_format::value::{Handle, Origin, Shape, Value};
 use manes_memory::MemoryError;
 use manes_policy::classifier::Effect;
+use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 /// The interface that all others use.
 pub(super) const STORE: &str = "wasi:keyvalue/store";
 const NAME: &str = "wasi-keyvalue";
 
+/// The versions, each with the types of its cursors and of its counters.
+const VERSIONS: [(&str, &str, &str); 2] = [
+    ("0.2.0-draft", "u64", "u64"),
+    ("0.2.0-draft2", "string", "s64"),
+];
+const GET_MANY: &str = "get-many";
+/// An item of `get-many` as WASI's repository declares it, and as Spin does.
+const OPTIONAL_PAIR: &str = "option<tuple<string, list<u8>>>";
+const OPTIONAL_VALUE: &str = "tuple<string, option<list<u8>>>";
+
 /// The types of a version. The two drafts differ in cursors, in counters, and in compare-and-swap.
-fn wit(version: &str, cursor: &str, counter: &str) -> String {
+fn wit((version, cursor, counter): (&str, &str, &str), item: &str) -> String {
     format!(
         "package wasi:keyvalue@{version};
         interface store {{
@@ -40,7 +53,7 @@ fn wit(version: &str, cursor: &str, counter: &str) -> String {
         }}
         interface batch {{
             use store.{{bucket, error}};
-            get-many: func(bucket: borrow<bucket>, keys: list<string>) -> result<list<option<tuple<string, list<u8>>>>, error>;
+            get-many: func(bucket: borrow<bucket>, keys: list<string>) -> result<list<{item}>, error>;
             set-many: func(bucket: borrow<bucket>, key-values: list<tuple<string, list<u8>>>) -> result<_, error>;
             delete-many: func(bucket: borrow<bucket>, keys: list<string>) -> result<_, error>;
         }}
@@ -57,9 +70,27 @@ fn wit(version: &str, cursor: &str, counter: &str) -> String {
     )
 }
 
+/// True if the store provides the interface with this compatible name.
+pub(crate) fn has_interface(id: &str) -> bool {
+    let name = id.strip_prefix("wasi:keyvalue/");
+    name.and_then(|name| name.split_once('@'))
+        .is_some_and(|(name, version)| {
+            ["store", "batch", "atomics"].contains(&name)
+                && VERSIONS.iter().any(|(known, ..)| *known == version)
+        })
+}
+
 pub(super) fn capability(writer: MemoryWriter) -> Result<NativeCapability, WitError> {
-    let mut interfaces = parse_wit(&wit("0.2.0-draft", "u64", "u64"))?;
-    interfaces.extend(parse_wit(&wit("0.2.0-draft2", "string", "s64"))?);
+    let mut interfaces = BTreeMap::new();
+    for version in VERSIONS {
+        let others = parse_wit(&wit(version, OPTIONAL_VALUE))?;
+        for (id, mut interface) in parse_wit(&wit(version, OPTIONAL_PAIR))? {
+            let other = others.get(&id).and_then(|all| all.functions.get(GET_MANY));
+            let other = other.map(|function| (GET_MANY.to_owned(), function.signature.clone()));
+            interface.variants.extend(other);
+            interfaces.insert(id, interface);
+        }
+    }
     let reads = [
         "store.open",
         "store.bucket.get",
@@ -71,13 +102,7 @@ pub(super) fn capability(writer: MemoryWriter) -> Result<NativeCapability, WitEr
     ];
     let create = move |guest: &GuestContext, _| StoreInstance {
         writer: writer.clone(),
-        owner: guest
-            .environment
-            .name
-            .rsplit('/')
-            .next()
-            .unwrap_or_default()
-            .to_owned(),
+        guest: guest.environment.clone(),
         handles: HashMap::new(),
     };
     Ok(NativeCapability::new(NAME, interfaces.into(), create)
@@ -88,8 +113,7 @@ pub(super) fn capability(writer: MemoryWriter) -> Result<NativeCapability, WitEr
 #[derive(Debug)]
 struct StoreInstance {
     writer: MemoryWriter,
-    /// The agent or capability.
-    owner: String,
+    guest: Arc<GuestEnvironment>,
     /// The bucket behind each handle. A `cas` also has a key, and the version that it has seen.
     handles: HashMap<Origin, (Bucket, Option<(String, u64)>)>,
 }
@@ -133,11 +157,10 @@ impl StoreInstance {
         };
         let (handle, args) = match call.args.as_slice() {
             [Value::String(name)] => {
-                return Ok(Value::ok(Some(self.open(
-                    call,
-                    Bucket::new(self.writer.clone(), &self.owner, name)?,
-                    None,
-                ))));
+                let owner = self.guest.name.rsplit('/').next().unwrap_or_default();
+                let is_shared = deploy::listed(&self.guest.config, BUCKETS_SETTING).contains(name);
+                let bucket = Bucket::new(self.writer.clone(), owner, name, is_shared)?;
+                return Ok(Value::ok(Some(self.open(call, bucket, None))));
             }
             [Value::Handle(handle), args @ ..] => (handle, args),
             _ => return Err(wrong()),
@@ -147,76 +170,85 @@ impl StoreInstance {
             .get(&handle.origin)
             .cloned()
             .ok_or_else(wrong)?;
-        let value =
-            match (
-                call.function.name.rsplit('.').next().unwrap_or_default(),
-                args,
-                &seen,
-            ) {
-                ("get", [Value::String(key)], _) | ("current", [], Some((key, _))) => {
-                    Some(optional(bucket.get(key).await?.0.map(Value::Bytes)))
-                }
-                ("exists", [Value::String(key)], _) => {
-                    Some(Value::Bool(bucket.get(key).await?.0.is_some()))
-                }
-                ("set", [Value::String(key), Value::Bytes(value)], _) => bucket
-                    .change(vec![(key, Some(value))], None)
-                    .await
-                    .map(|()| None)?,
-                ("delete", [Value::String(key)], _) => bucket
-                    .change(vec![(key, None)], None)
-                    .await
-                    .map(|()| None)?,
-                ("set-many" | "delete-many", [Value::List(items)], _) => bucket
-                    .change(items.iter().filter_map(change).collect(), None)
-                    .await
-                    .map(|()| None)?,
-                ("get-many", [Value::List(keys)], _) => {
-                    let pairs = bucket
-                        .get_many(keys.iter().filter_map(Value::as_str).collect())
-                        .await?
-                        .into_iter()
-                        .zip(keys);
-                    Some(Value::List(
-                        pairs
-                            .map(|(value, key)| {
-                                optional(value.map(|value| {
-                                    Value::Tuple(vec![key.clone(), Value::Bytes(value)])
-                                }))
-                            })
-                            .collect(),
-                    ))
-                }
-                ("list-keys", [Value::Option(cursor)], _) => Some(
-                    list(
-                        &bucket,
-                        cursor.as_deref(),
-                        call.function.interface.ends_with("-draft"),
-                    )
-                    .await?,
-                ),
-                ("increment", [Value::String(key), Value::U64(delta)], _) => {
-                    Some(Value::U64(bucket.add(key, (*delta).into()).await?))
-                }
-                ("increment", [Value::String(key), Value::S64(delta)], _) => {
-                    Some(Value::S64(bucket.add(key, (*delta).into()).await?))
-                }
-                ("new", [Value::String(key)], _) => Some(self.watch(call, bucket, key).await?),
-                ("swap", [Value::Bytes(value)], Some((key, version))) => match bucket
-                    .change(vec![(key, Some(value))], Some(*version))
-                    .await
-                {
-                    Err(MemoryError::Conflict { .. }) => {
-                        return Ok(Value::err(Some(case(
-                            "cas-failed",
-                            self.watch(call, bucket, key).await?,
-                        ))));
+        let value = match (
+            call.function.name.rsplit('.').next().unwrap_or_default(),
+            args,
+            &seen,
+        ) {
+            ("get", [Value::String(key)], _) | ("current", [], Some((key, _))) => {
+                Some(optional(bucket.get(key).await?.0.map(Value::Bytes)))
+            }
+            ("exists", [Value::String(key)], _) => {
+                Some(Value::Bool(bucket.get(key).await?.0.is_some()))
+            }
+            ("set", [Value::String(key), Value::Bytes(value)], _) => bucket
+                .change(vec![(key, Some(value))], None)
+                .await
+                .map(|()| None)?,
+            ("delete", [Value::String(key)], _) => bucket
+                .change(vec![(key, None)], None)
+                .await
+                .map(|()| None)?,
+            ("set-many" | "delete-many", [Value::List(items)], _) => bucket
+                .change(items.iter().filter_map(change).collect(), None)
+                .await
+                .map(|()| None)?,
+            ("get-many", [Value::List(keys)], _) => {
+                let pairs = bucket
+                    .get_many(keys.iter().filter_map(Value::as_str).collect())
+                    .await?
+                    .into_iter()
+                    .zip(keys);
+                let wants_keys = self.wants_all_keys(call.function);
+                let item = |(value, key): (Option<Vec<u8>>, &Value)| {
+                    let pair = |value| Value::Tuple(vec![key.clone(), value]);
+                    match wants_keys {
+                        true => pair(optional(value.map(Value::Bytes))),
+                        false => optional(value.map(Value::Bytes).map(pair)),
                     }
-                    swapped => swapped.map(|()| None)?,
-                },
-                _ => return Err(wrong()),
-            };
+                };
+                Some(Value::List(pairs.map(item).collect()))
+            }
+            ("list-keys", [Value::Option(cursor)], _) => Some(
+                list(
+                    &bucket,
+                    cursor.as_deref(),
+                    call.function.interface.ends_with("-draft"),
+                )
+                .await?,
+            ),
+            ("increment", [Value::String(key), Value::U64(delta)], _) => {
+                Some(Value::U64(bucket.add(key, (*delta).into()).await?))
+            }
+            ("increment", [Value::String(key), Value::S64(delta)], _) => {
+                Some(Value::S64(bucket.add(key, (*delta).into()).await?))
+            }
+            ("new", [Value::String(key)], _) => Some(self.watch(call, bucket, key).await?),
+            ("swap", [Value::Bytes(value)], Some((key, version))) => match bucket
+                .change(vec![(key, Some(value))], Some(*version))
+                .await
+            {
+                Err(MemoryError::Conflict { .. }) => {
+                    return Ok(Value::err(Some(case(
+                        "cas-failed",
+                        self.watch(call, bucket, key).await?,
+                    ))));
+                }
+                swapped => swapped.map(|()| None)?,
+            },
+            _ => return Err(wrong()),
+        };
         Ok(Value::ok(value))
+    }
+
+    /// True if the guest has imported `get-many` in the form that also returns the keys without a value.
+    fn wants_all_keys(&self, function: &FunctionId) -> bool {
+        let component = self.guest.component.as_ref();
+        let imported = component.and_then(|component| find_function(&component.imports, function));
+        matches!(
+            imported.and_then(|imported| imported.signature.result),
+            Some(Shape::Result(Some(items), _)) if matches!(&*items, Shape::List(item) if matches!(**item, Shape::Tuple(_)))
+        )
     }
 
     async fn watch(

@@ -7,6 +7,7 @@ use manes_api::{
 };
 use manes_engine::content::shares::Undivided;
 use manes_engine::deploy::{self, ACTIVE, DeploymentBody, REMOVED};
+use manes_engine::interface::Interface;
 use manes_engine::shared::spending::SharedSpending;
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
@@ -111,12 +112,19 @@ pub fn deployed_with(
 
 /// The granted imports without a provider.
 fn waits_for(body: &DeploymentBody) -> Vec<String> {
-    let is_missing = |id: &&String| {
+    let is_missing = |(id, digest): &(&String, &Digest)| {
+        let without_functions = Interface {
+            name: (*id).clone(),
+            ..Interface::default()
+        };
         HostPackage::of(id).is_none()
             && body.grants.grants_interface(id)
             && !body.providers.contains_key(*id)
+            && deploy::waits_for(&body.config, id)
+            && **digest != without_functions.digest()
     };
-    body.imports.keys().filter(is_missing).cloned().collect()
+    let missing = body.imports.iter().filter(is_missing);
+    missing.map(|(id, _)| id.clone()).collect()
 }
 
 /// The lines of the manifest that grant something.

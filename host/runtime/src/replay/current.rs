@@ -25,6 +25,14 @@ impl Project {
         }
     }
 
+    /// Gives the recorded deployment of a capability the settings and limits of its section.
+    pub(super) fn adopt_capability(&self, body: &mut DeploymentBody) {
+        if let Some(section) = self.manifest.capability_of(&body.name) {
+            body.limits = section.limits;
+            body.config = Arc::unwrap_or_clone(section.config);
+        }
+    }
+
     /// Gives a recorded deployment the settings, limits and topics of its section, and returns the section's component. The other grants
     /// stay, because the record answers the calls.
     pub(super) fn adopt(

@@ -21,6 +21,7 @@ use manes_api::{ErrorCode, SubmitRequest};
 use manes_engine::content::event::Event;
 use manes_engine::content::http::{self as content, response_topic};
 use manes_policy::topic::Topic;
+use manes_runtime::host::lacks;
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
 use request::Address;
@@ -70,6 +71,12 @@ async fn serve(
         wait_ms: None,
     };
     let agent = server(&state.host.manifest(), topic)?;
+    let waits_for = state.host.waits_for(&agent).await;
+    if !waits_for.is_empty() {
+        let why = lacks::explain(&waits_for, &state.host.capabilities().await);
+        let error = RouteError::new(ErrorCode::Unusable, format!("{agent} waits for {why}"));
+        return Ok((StatusCode::SERVICE_UNAVAILABLE, error).into_response());
+    }
     let advice = match event.id {
         Some(_) => "a request with the same Idempotency-Key waits for it again",
         None => "GET /v1/flows/FLOW shows its response later",

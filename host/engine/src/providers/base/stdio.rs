@@ -145,7 +145,7 @@ impl BaseInstance {
         let name = function.name.rsplit_once('.').map_or("", |(_, name)| name);
         let closed = || Value::err(Some(Value::Variant("closed".into(), None)));
         Ok(Some(match (kind, name, args) {
-            (Some(_), "subscribe", _) => {
+            (_, "subscribe", _) => {
                 self.open(call, "wasi:io/poll@0.2/pollable", BaseResource::Pollable)
             }
             (

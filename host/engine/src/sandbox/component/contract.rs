@@ -5,10 +5,11 @@
 //! refuses all types except its own.
 
 use super::imports;
-use crate::interface::Interface;
+use crate::interface::{Interface, InterfaceFunction, find_function};
 use crate::sandbox::engine::LoadError;
 use crate::sandbox::engine::WasmEngine;
 use manes_format::value::{FunctionType, Shape};
+use manes_policy::function::FunctionId;
 use manes_policy::host_package::{HostAccess, HostPackage};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -64,6 +65,11 @@ pub(crate) fn interfaces(wasm: &WasmEngine, access: HostAccess) -> BTreeMap<Stri
         .filter(|(id, _)| has_access(id))
         .map(|(id, interface)| (id.clone(), interface.clone()))
         .collect()
+}
+
+/// A function of the host. Loading any component has read these interfaces.
+pub(crate) fn function(id: &FunctionId) -> Option<InterfaceFunction> {
+    find_function(HOSTS.get()?.as_ref().ok()?, id)
 }
 
 /// Compares types without parameter names. The names may differ between versions of WASI, and

@@ -3,6 +3,7 @@
 use super::convert::{HandlePassing, from_val, to_val};
 use super::typed::{AdapterVisitor, TypedParams, TypedResult, adapter};
 use crate::call_path::boxed;
+use crate::content::messaging::CONSUMER;
 use crate::interface::{Interface, InterfaceFunction, drop_function};
 use crate::sandbox::store_data::{StoreData, limit_fuel_after_record, renew_fuel};
 use manes_format::value::{Handle, Value};
@@ -222,10 +223,16 @@ async fn pass(
     let StoreData {
         call_path,
         exchange,
+        broker,
         memory,
         ..
     } = store.data_mut();
     let outcome = match exchange {
+        _ if let Some(broker) = broker
+            && function.id.interface == CONSUMER =>
+        {
+            boxed(|| broker.call(call_path, &function.id, args)).await?
+        }
         Some(exchange) => boxed(|| exchange.call(call_path, function, args)).await?,
         // The arguments have been copied out of the guest's memory, and the result is copied into it later.
         None => {

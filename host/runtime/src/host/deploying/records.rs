@@ -3,6 +3,7 @@
 use super::DeploymentPlan;
 use crate::host::registry::{RecordedDeployment, Registry, fingerprint};
 use crate::host::{ApplyOutcome, Host, HostError};
+use crate::manifest::{Manifest, NatsOutput};
 use crate::router::RouterCommand;
 use manes_engine::deploy::{AGENT, DeploymentBody, REMOVED};
 use manes_format::ids::Digest;
@@ -151,6 +152,19 @@ impl Host {
         leaf
     }
 
+    /// Lets each new section `[nats.out.NAME]` begin at the next record. No event of its agents is recorded before that.
+    async fn begin_outputs(&self, manifest: &Manifest) -> Result<(), HostError> {
+        let names = manifest.nats.outputs.keys();
+        for name in names.filter(|_| self.script.is_none()) {
+            let key = NatsOutput::position_key(name);
+            if self.memory().entries().await?.get(&key)?.is_none() {
+                let next = self.ledger().ordered().borrow().to_string();
+                self.write_memory(key, Some(next), None, "host").await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Records a plan and activates it. A very large plan takes several appends. If the host dies
     /// between them, its next start records the rest.
     pub(in crate::host) async fn commit(
@@ -174,6 +188,7 @@ impl Host {
                 .values()
                 .chain(plan.components.agents.values()),
         )?;
+        self.begin_outputs(&plan.manifest).await?;
         let grants = plan
             .agents
             .iter()

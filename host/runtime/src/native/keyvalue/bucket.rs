@@ -1,4 +1,4 @@
-//! A bucket: the entries `agents/OWNER/keyvalue/BUCKET/KEY` of the memory.
+//! A bucket: the entries `agents/OWNER/keyvalue/BUCKET/KEY` of the memory, or `shared/keyvalue/BUCKET/KEY`.
 
 use crate::activation::memory_writer::MemoryWriter;
 use base64::Engine as _;
@@ -25,11 +25,17 @@ pub(super) struct Bucket {
 }
 
 impl Bucket {
-    pub(super) fn new(writer: MemoryWriter, owner: &str, name: &str) -> Result<Self, MemoryError> {
-        let prefix = format!(
-            "agents/{owner}/keyvalue/{}/",
-            utf8_percent_encode(name, RESERVED)
-        );
+    pub(super) fn new(
+        writer: MemoryWriter,
+        owner: &str,
+        name: &str,
+        is_shared: bool,
+    ) -> Result<Self, MemoryError> {
+        let name = utf8_percent_encode(name, RESERVED);
+        let prefix = match is_shared {
+            true => format!("shared/keyvalue/{name}/"),
+            false => format!("agents/{owner}/keyvalue/{name}/"),
+        };
         check_change(&prefix, None)?;
         Ok(Self {
             writer,

@@ -12,8 +12,8 @@ use manes_engine::deploy::Deployment;
 use manes_engine::interface::find_function;
 use manes_engine::journal::{AttemptContext, Journal, RecordedPrefix};
 use manes_engine::provider::{
-    Capabilities, GuestContext, GuestEnvironment, Provider, ProviderAnswer, ProviderCall,
-    ProviderFactory, ProviderFailure,
+    GuestContext, GuestEnvironment, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
+    ProviderFailure,
 };
 use manes_engine::providers::{ComponentCapability, FunctionToolbox, ToolCapability};
 use manes_engine::recorded::prior_writes::PriorWrites;
@@ -41,16 +41,13 @@ fn servers(deployment: &Deployment) -> impl Iterator<Item = &Arc<dyn ProviderFac
     tools.flat_map(|tools| tools.servers_for(&deployment.grants.tools))
 }
 
-/// The native providers that an agent uses, also through components.
-fn natives(deployment: &Deployment) -> Vec<&Arc<dyn ProviderFactory>> {
-    fn used(provider: &dyn Any) -> Option<&Capabilities> {
-        let component = provider.downcast_ref::<ComponentCapability>();
-        Some(
-            &component
-                .or_else(|| provider.downcast_ref().map(FunctionToolbox::capability))?
-                .capabilities,
-        )
-    }
+fn as_component(provider: &dyn Any) -> Option<&ComponentCapability> {
+    let component = provider.downcast_ref();
+    component.or_else(|| provider.downcast_ref().map(FunctionToolbox::capability))
+}
+
+/// The providers that an agent uses, also through components.
+fn providers(deployment: &Deployment) -> Vec<&Arc<dyn ProviderFactory>> {
     let mut pending: Vec<_> = deployment
         .capabilities
         .values()
@@ -58,11 +55,16 @@ fn natives(deployment: &Deployment) -> Vec<&Arc<dyn ProviderFactory>> {
         .collect();
     let mut found = Vec::new();
     while let Some(provider) = pending.pop() {
-        match used(&**provider) {
-            Some(used) => pending.extend(used.values()),
-            None => found.push(provider),
-        }
+        let component = as_component(&**provider);
+        pending.extend(component.iter().flat_map(|used| used.capabilities.values()));
+        found.push(provider);
     }
+    found
+}
+
+fn natives(deployment: &Deployment) -> Vec<&Arc<dyn ProviderFactory>> {
+    let mut found = providers(deployment);
+    found.retain(|provider| as_component(&***provider).is_none());
     found
 }
 
@@ -265,10 +267,14 @@ impl LentProviders {
             PriorWrites::default(),
             prefix,
         );
-        let environment = GuestEnvironment {
+        let components = providers(deployment).into_iter();
+        let of_capability = components
+            .filter_map(|provider| Some(as_component(&**provider)?.environment(&deployment.name)))
+            .find(|environment| environment.name == caller.guest);
+        let environment = of_capability.unwrap_or_else(|| GuestEnvironment {
             name: caller.guest.clone(),
-            ..GuestEnvironment::default()
-        };
+            ..deployment.environment(u32::try_from(self.subject.attempt).unwrap_or(u32::MAX))
+        });
         GuestContext::new(
             environment,
             deployment.grants.clone(),
