@@ -1,5 +1,6 @@
 //! Text output: colours only on a terminal, escaped guest text, short ids.
 
+mod requests;
 pub(crate) mod tools;
 pub(crate) mod workspace;
 
@@ -189,8 +190,18 @@ pub(crate) fn audience(user: Option<&str>, thread: Option<&str>) -> Option<Strin
         .reduce(|user, thread| format!("{user}, {thread}"))
 }
 
+/// The calls that the tree of a flow shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Calls {
+    /// Those of tools, and denied ones.
+    Few,
+    /// All, with one line for each HTTP request.
+    Folded,
+    All,
+}
+
 /// A flow as a tree of events and the activations that handled them.
-pub(crate) fn flow(view: &FlowView, calls: bool, style: Style) -> String {
+pub(crate) fn flow(view: &FlowView, calls: Calls, style: Style) -> String {
     let mut out = Vec::new();
     let status = match view.status.as_str() {
         "done" => style.good("done"),
@@ -283,7 +294,7 @@ fn branch(
     view: &FlowView,
     event: &str,
     indent: &str,
-    calls: bool,
+    calls: Calls,
     style: Style,
     out: &mut Vec<String>,
 ) {
@@ -308,21 +319,32 @@ fn branch(
         );
         out.extend(log_notes(activation).map(|line| format!("{below}  {}", style.dim(&line))));
         let with_details = |c: &CallView, inner: &str| {
-            let details = workspace::details(c, calls, style).into_iter();
+            let details = workspace::details(c, calls != Calls::Few, style).into_iter();
             details.fold(
                 format!("{below}  {inner}{}", call(c, style)),
                 |text, line| text + &format!("\n{below}     {inner}{line}"),
             )
         };
-        if calls {
+        let missing = activation.calls.iter().find_map(tools::missing);
+        out.extend(missing.map(|warning| format!("{below}  {}", style.bad(&plain(warning)))));
+        if calls != Calls::Few {
+            let folded = match calls {
+                Calls::Folded => requests::fold(&activation.calls, style),
+                _ => requests::Folded::new(),
+            };
             // The calls of a capability are recorded before the agent's call that they served. Here
             // they are shown below it.
             let mut calls: Vec<&CallView> = activation.calls.iter().collect();
             // The pipe of a native program only repeats the other calls.
             calls.retain(|call| !call.function.starts_with(PROCESS) || call.ended.is_some());
             calls.sort_by_key(|c| (c.parent.unwrap_or(c.call), c.parent.is_some(), c.record));
-            let shown = |c: &&CallView| with_details(c, if c.parent.is_some() { "  " } else { "" });
-            out.extend(calls.iter().map(shown));
+            out.extend(calls.iter().filter_map(|c| {
+                let inner = if c.parent.is_some() { "  " } else { "" };
+                match folded.get(&c.record) {
+                    Some(line) => line.as_ref().map(|line| format!("{below}  {inner}{line}")),
+                    None => Some(with_details(c, inner)),
+                }
+            }));
         } else {
             let shown = activation.calls.iter().filter(|call| {
                 call.denied || tool(call).is_some() || call.function.starts_with(PROOF)

@@ -57,6 +57,20 @@ impl SharedAddress {
         self
     }
 
+    /// The address of servers without a ledger, as `nats://HOST:PORT` with commas between several.
+    #[must_use]
+    pub fn of_servers(url: &str) -> Option<Self> {
+        let (scheme, rest) = url.trim().split_once("://").unwrap_or(("nats", url.trim()));
+        let hosts = rest.split(',').map(|server| {
+            let server = server.trim().trim_end_matches('/');
+            server.rsplit_once("://").map_or(server, |(_, host)| host)
+        });
+        let address = format!("{scheme}://{}/-", Vec::from_iter(hosts).join(","));
+        let address: Self = address.parse().ok()?;
+        let name = String::new();
+        Some(Self { name, ..address })
+    }
+
     /// The servers, without users and passwords.
     #[must_use]
     pub fn servers(&self) -> String {
@@ -188,6 +202,17 @@ impl Credentials {
     #[must_use]
     pub const fn are_secret(&self) -> bool {
         self.file.is_some() || self.nkey.is_some() || self.user.is_some()
+    }
+
+    /// The same settings for a server that must not get the secret ones.
+    #[must_use]
+    pub fn without_secrets(self) -> Self {
+        Self {
+            file: None,
+            nkey: None,
+            user: None,
+            ..self
+        }
     }
 
     /// The credentials in the variables of this process. `variable` returns the value of a variable.

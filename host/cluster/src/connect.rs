@@ -164,6 +164,64 @@ pub(crate) struct OpenedStream {
     pub(crate) refusal: Arc<Mutex<Option<String>>>,
 }
 
+/// A connection to a server.
+#[derive(Debug)]
+pub(crate) struct Connected {
+    pub(crate) client: Client,
+    pub(crate) context: Context,
+    pub(crate) login: Login,
+    /// The first request that the server has forbidden.
+    pub(crate) violation: Arc<OnceLock<String>>,
+    refusal: Arc<Mutex<Option<String>>>,
+}
+
+impl Connected {
+    pub(crate) async fn to(
+        address: &SharedAddress,
+        credentials: &Credentials,
+    ) -> Result<Self, ConnectError> {
+        credentials.check().map_err(ConnectError::Variable)?;
+        let login = Login::new(&address.servers, credentials).map_err(|error| {
+            ConnectError::Unreachable {
+                address: address.to_string(),
+                reason: error.to_string(),
+            }
+        })?;
+        // A forbidden request gets no answer, like one during an election. The server only reports it on the side.
+        let (violation, refusal) = (
+            Arc::new(OnceLock::new()),
+            Arc::<Mutex<Option<String>>>::default(),
+        );
+        let (reported, refused) = (violation.clone(), refusal.clone());
+        let options = options(&login)?.event_callback(move |event| {
+            match event {
+                Event::ServerError(async_nats::ServerError::Other(text))
+                    if text.to_lowercase().contains("permissions violation") =>
+                {
+                    reported.get_or_init(|| text);
+                }
+                Event::ClientError(error) => *refused.lock() = refusal_in(&error.to_string()),
+                Event::Connected => *refused.lock() = None,
+                _ => {}
+            }
+            std::future::ready(())
+        });
+        let client = connect(address, &login, options).await?;
+        let mut context = match &credentials.domain {
+            Some(domain) => jetstream::with_domain(client.clone(), domain),
+            None => jetstream::new(client.clone()),
+        };
+        context.set_timeout(ANSWER_MAX);
+        Ok(Self {
+            client,
+            context,
+            login,
+            violation,
+            refusal,
+        })
+    }
+}
+
 /// Connects to the server, and opens the stream of the ledger. With `creates`, creates the stream if it
 /// does not exist, and refuses one that deletes records.
 pub(crate) async fn open(
@@ -171,37 +229,14 @@ pub(crate) async fn open(
     credentials: &Credentials,
     creates: bool,
 ) -> Result<OpenedStream, ConnectError> {
-    credentials.check().map_err(ConnectError::Variable)?;
-    let login = Login::new(address, credentials).map_err(|error| ConnectError::Unreachable {
-        address: address.to_string(),
-        reason: error.to_string(),
-    })?;
-    // A forbidden request gets no answer, like one during an election. The server only reports it on the side.
-    let (violation, refusal) = (
-        Arc::new(OnceLock::new()),
-        Arc::<Mutex<Option<String>>>::default(),
-    );
-    let (reported, refused) = (violation.clone(), refusal.clone());
-    let options = options(&login)?.event_callback(move |event| {
-        match event {
-            Event::ServerError(async_nats::ServerError::Other(text))
-                if text.to_lowercase().contains("permissions violation") =>
-            {
-                reported.get_or_init(|| text);
-            }
-            Event::ClientError(error) => *refused.lock() = refusal_in(&error.to_string()),
-            Event::Connected => *refused.lock() = None,
-            _ => {}
-        }
-        std::future::ready(())
-    });
-    let client = connect(address, &login, options).await?;
+    let Connected {
+        client,
+        context,
+        login,
+        violation,
+        refusal,
+    } = Connected::to(address, credentials).await?;
     check_server(&client)?;
-    let mut context = match &credentials.domain {
-        Some(domain) => jetstream::with_domain(client.clone(), domain),
-        None => jetstream::new(client.clone()),
-    };
-    context.set_timeout(ANSWER_MAX);
     let end = Instant::now() + if creates { START_MAX } else { COMMAND_MAX };
     let (stream, config) = loop {
         match open_stream(&context, address, credentials, creates).await {

@@ -2,17 +2,21 @@
 //!
 //! Any program can publish a message on `manes.NAME.in.TOPIC`. It becomes an event on this topic. Every
 //! event of the ledger is published on `manes.NAME.out.TOPIC`. Each direction has a stream of its own, so
-//! nothing is lost while no host leads.
+//! nothing is lost while no host leads. `user_server` does the same for the subjects and streams that a manifest names.
 
 mod moving;
 mod outgoing;
+mod publisher;
 mod pull;
+mod user_server;
 
 pub use outgoing::OutgoingEvents;
+pub use publisher::{OutgoingMessage, Publisher};
+pub use user_server::{StreamReading, UserServer};
 
 use crate::connect::{describe, failed};
 use crate::nats::NatsServer;
-use crate::raw::RawMessage;
+use crate::raw::{RawClient, RawMessage, RawSubscription};
 use crate::server::ServerError;
 use crate::settings::{self, stream_of};
 use crate::sizes;
@@ -21,7 +25,7 @@ use async_nats::jetstream::consumer::{
     AckPolicy, Consumer, FromConsumer as _, pull::Config as PullConfig,
 };
 use async_nats::jetstream::stream::{Config, DiscardPolicy, Info, RetentionPolicy, Stream};
-use async_nats::jetstream::{AckKind, Message};
+use async_nats::jetstream::{AckKind, Context, Message};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,14 +45,23 @@ pub(crate) const HEADERS_BYTES: usize = 1024;
 /// are still unconfirmed.
 #[derive(Debug)]
 pub struct IncomingEvents {
-    messages: pull::Deliveries,
-    /// The number of the last delivery. The server also counts repeated ones.
-    delivered: u64,
-    /// The part of a subject before the topic.
-    prefix: String,
+    source: Source,
+    context: Context,
+    /// The part of a subject before the topic. A message on the user's own subject has none.
+    prefix: Option<String>,
+    /// Messages that have waited for earlier ones, by their positions.
+    held: BTreeMap<u64, IncomingEvent>,
 }
 
-/// A message of another program. It is delivered again until it is confirmed.
+#[derive(Debug)]
+enum Source {
+    /// With the number of the last delivery. The server also counts repeated ones.
+    Consumer(Box<pull::Deliveries>, u64),
+    /// With a name for this subscription, and the number of its messages.
+    Subject(RawClient, RawSubscription, String, u64),
+}
+
+/// A message of another program. A stream delivers it again until it is confirmed.
 #[derive(Debug)]
 pub struct IncomingEvent {
     /// Topic of the event.
@@ -66,17 +79,26 @@ pub struct IncomingEvent {
     pub data: Bytes,
     /// Says which header is missing in `headers`, if it matters.
     pub unreadable: Option<String>,
+    /// The names of the other headers that are missing there.
+    pub skipped: Vec<String>,
     message: Message,
 }
 
 impl IncomingEvents {
     pub(crate) async fn open(server: Arc<NatsServer>) -> Result<Self, ServerError> {
-        let prefix = server.subject("in.");
         let consumer = consumer_from_start(&open_queue(&server, server.name()).await?).await?;
+        let info = consumer.cached_info();
+        let link = (
+            server.raw_client().await?,
+            server.client(),
+            server.api_subject(""),
+        );
+        let deliveries = pull::Deliveries::new(link, info, Some(server.clone()));
         Ok(Self {
-            messages: pull::Deliveries::open(server, consumer.cached_info()).await?,
-            delivered: consumer.cached_info().delivered.consumer_sequence,
-            prefix,
+            source: Source::Consumer(deliveries.into(), info.delivered.consumer_sequence),
+            context: server.context().clone(),
+            prefix: Some(server.subject("in.")),
+            held: BTreeMap::new(),
         })
     }
 
@@ -85,43 +107,92 @@ impl IncomingEvents {
     /// # Errors
     /// The server did not answer, or a message was lost on its way. Open the messages again.
     pub async fn next(&mut self) -> Result<IncomingEvent, ServerError> {
+        match self.held.pop_first() {
+            Some((_, held)) => Ok(held),
+            None => self.receive().await,
+        }
+    }
+
+    async fn receive(&mut self) -> Result<IncomingEvent, ServerError> {
         let RawMessage {
             message,
             unreadable,
-        } = self.messages.next().await?;
-        let context = self.messages.server.context().clone();
+            skipped,
+        } = self.source.next().await?;
+        let context = self.context.clone();
         let message = Message { message, context };
         let header = |name: &str| {
             let headers = message.headers.as_ref()?;
             Some(headers.get(name)?.as_str().to_owned())
         };
-        let info = message.info().map_err(|error| failed(&*error))?;
-        if info.consumer_sequence != self.delivered + 1 {
-            return Err(ServerError::new(MISSED));
-        }
-        self.delivered = info.consumer_sequence;
-        // The sequence numbers begin again if the stream is created again.
-        let time = info.published.unix_timestamp_nanos();
-        let id = header("Nats-Msg-Id")
-            .or_else(|| header(moving::ID_HEADER).filter(|_| self.prefix.contains('~')));
-        let has_own_id = id.is_some();
-        let id = id.unwrap_or_else(|| format!("message-{}-{time}", info.stream_sequence));
+        let (sequence, position) = self.source.count(&message)?;
+        let id = match (&self.prefix, &self.source) {
+            // The user's stream has decided which messages are repetitions.
+            (None, Source::Consumer(..)) => None,
+            (prefix, _) => header("Nats-Msg-Id").or_else(|| {
+                let is_partition = prefix.as_ref().is_some_and(|prefix| prefix.contains('~'));
+                header(moving::ID_HEADER).filter(|_| is_partition)
+            }),
+        };
+        let prefix = self.prefix.as_deref().unwrap_or_default();
         Ok(IncomingEvent {
             // An operator may have given the stream further subjects.
             topic: message
                 .subject
-                .strip_prefix(&self.prefix)
+                .strip_prefix(prefix)
                 .unwrap_or_default()
                 .to_owned(),
-            id,
-            has_own_id,
-            sequence: info.stream_sequence,
+            has_own_id: id.is_some(),
+            id: id.unwrap_or(position),
+            sequence,
             content_type: header("Content-Type"),
             headers: headers_of(&message),
             data: message.payload.clone(),
             unreadable,
+            skipped,
             message,
         })
+    }
+}
+
+impl Source {
+    async fn next(&mut self) -> Result<RawMessage, ServerError> {
+        match self {
+            Self::Consumer(deliveries, _) => deliveries.next().await,
+            Self::Subject(client, subscription, ..) => {
+                let next = subscription.messages.recv().await;
+                let mut next = next.ok_or_else(|| ServerError::new(crate::connect::NO_ANSWER))?;
+                if let dropped @ 1.. = client.take_dropped() {
+                    tracing::error!(
+                        "{dropped} messages on a plain subject are lost, because they came faster than they became events; a stream would keep them"
+                    );
+                }
+                // A confirmation would look like the answer to a request.
+                next.message.reply = None;
+                Ok(next)
+            }
+        }
+    }
+
+    /// Counts a message. Returns its position, and an id that only this message has.
+    fn count(&mut self, message: &Message) -> Result<(u64, String), ServerError> {
+        match self {
+            Self::Consumer(_, delivered) => {
+                let info = message.info().map_err(|error| failed(&*error))?;
+                if info.consumer_sequence != *delivered + 1 {
+                    return Err(ServerError::new(MISSED));
+                }
+                *delivered = info.consumer_sequence;
+                // The sequence numbers begin again if the stream is created again.
+                let time = info.published.unix_timestamp_nanos();
+                let sequence = info.stream_sequence;
+                Ok((sequence, format!("message-{sequence}-{time}")))
+            }
+            Self::Subject(_, _, name, count) => {
+                *count += 1;
+                Ok((*count, format!("{name}.{count}")))
+            }
+        }
     }
 }
 
@@ -130,6 +201,25 @@ impl IncomingEvent {
     #[must_use]
     pub fn subject(&self) -> &str {
         &self.message.subject
+    }
+
+    /// False for a message on a plain subject, which cannot be delivered again.
+    #[must_use]
+    pub fn is_stored(&self) -> bool {
+        self.message.reply.is_some()
+    }
+
+    /// The values of a header, with commas between them. The case of its name does not matter.
+    #[must_use]
+    pub fn header(&self, wanted: &str) -> Option<String> {
+        let headers = self.message.headers.iter().flat_map(HeaderMap::iter);
+        let found = headers.filter(|(name, _)| name.to_string().eq_ignore_ascii_case(wanted));
+        let values = Vec::from_iter(
+            found
+                .flat_map(|(_, values)| values)
+                .map(|value| value.as_str()),
+        );
+        (!values.is_empty()).then(|| values.join(","))
     }
 
     /// Confirms that the event or the message itself is in the ledger. If this fails,
@@ -144,7 +234,9 @@ impl IncomingEvent {
     }
 
     async fn answer(self, kind: AckKind) {
-        if let Err(error) = self.message.ack_with(kind).await {
+        if self.is_stored()
+            && let Err(error) = self.message.ack_with(kind).await
+        {
             tracing::debug!(%error, "cannot confirm a message; it will be delivered again");
         }
     }

@@ -30,7 +30,7 @@
 //! | `identity` | the key of this host, and the leader according to its copy |
 //! | `presence` | which hosts are there, and whether the leader lives |
 //! | `handshake`, `peers` | authenticated and encrypted connections between hosts |
-//! | `events` | events as messages, for other programs |
+//! | `events` | events as messages, on the subjects of a ledger or on those of its user |
 //! | `requests`, `reply_subject` | requests of other programs, and where their answers may go |
 //! | `partitions` | connections to the other ledgers of a service, and the notice that they all read |
 //! | `simulated` | a server in memory, for tests |
@@ -85,7 +85,10 @@ pub use address::{AddressError, Credentials, SharedAddress};
 pub use connect::ConnectError;
 pub use connection::RemoteListener;
 pub use error::ClusterError;
-pub use events::{IncomingEvent, IncomingEvents, OutgoingEvents};
+pub use events::{
+    IncomingEvent, IncomingEvents, OutgoingEvents, OutgoingMessage, Publisher, StreamReading,
+    UserServer,
+};
 pub use evidence::Loss;
 pub use identity::{HostIdentity, Term};
 pub use join::{JoinSnapshot, SnapshotDeployments};

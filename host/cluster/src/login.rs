@@ -1,6 +1,6 @@
 //! Proves this client to a server. All files are read for each connection, because their owners renew them.
 
-use crate::address::{Credentials, SharedAddress};
+use crate::address::Credentials;
 use async_nats::{Auth, ServerAddr};
 use nkeys::KeyPair;
 use rustls::pki_types::pem::PemObject as _;
@@ -17,8 +17,8 @@ pub(crate) struct Login {
 }
 
 impl Login {
-    pub(crate) fn new(address: &SharedAddress, credentials: &Credentials) -> io::Result<Self> {
-        let servers = address.servers.iter().map(|server| server.parse());
+    pub(crate) fn new(servers: &[String], credentials: &Credentials) -> io::Result<Self> {
+        let servers = servers.iter().map(|server| server.parse());
         Ok(Self {
             servers: servers.collect::<io::Result<_>>()?,
             credentials: credentials.clone(),

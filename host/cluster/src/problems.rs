@@ -22,10 +22,12 @@ pub enum Problem {
     Partition,
     /// The daily verification has failed.
     Verification,
+    /// A section of `[nats]` exchanges no events.
+    Subjects,
 }
 
 impl Problem {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::MissingRecords,
         Self::Fork,
         Self::Rival,
@@ -37,6 +39,7 @@ impl Problem {
         Self::Erasure,
         Self::Partition,
         Self::Verification,
+        Self::Subjects,
     ];
 
     /// Its name in JSON and in metrics.
@@ -54,6 +57,7 @@ impl Problem {
             Self::Erasure => "erasure",
             Self::Partition => "partition",
             Self::Verification => "verification",
+            Self::Subjects => "subjects",
         }
     }
 }

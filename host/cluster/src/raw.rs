@@ -17,13 +17,13 @@ use frames::Frame;
 use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
 use serde_json::json;
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_rustls::TlsConnector;
 
@@ -43,6 +43,12 @@ struct Subscriptions {
     last: u64,
     by_id: HashMap<u64, mpsc::Sender<RawMessage>>,
     has_ended: bool,
+    /// For each ping without an answer, the caller that waits for it.
+    pings: VecDeque<Option<oneshot::Sender<()>>>,
+    /// The last thing that the server has refused.
+    refusal: Option<String>,
+    /// The number of messages for which a subscription had no room.
+    dropped: u64,
 }
 
 /// The connection does not receive what it publishes itself.
@@ -136,6 +142,45 @@ impl RawClient {
         ));
     }
 
+    /// `head` has the headers as the protocol writes them.
+    pub(crate) fn publish_with_head(&self, subject: &str, head: &str, payload: &[u8]) {
+        let sizes = format!("{} {}", head.len(), head.len() + payload.len());
+        let line = format!("HPUB {subject} {sizes}\r\n{head}");
+        self.send([line.as_bytes(), payload, b"\r\n"].concat());
+    }
+
+    fn ping(&self, waiting: Option<oneshot::Sender<()>>) {
+        let mut subscriptions = self.subscriptions.lock();
+        if !subscriptions.has_ended {
+            subscriptions.pings.push_back(waiting);
+            self.send("PING\r\n");
+        }
+    }
+
+    /// Waits until the server has handled all that was sent. The error says what it has refused.
+    pub(crate) async fn round_trip(&self) -> Result<(), String> {
+        let (waiting, answered) = oneshot::channel();
+        self.ping(Some(waiting));
+        let answered = answered.await;
+        self.check()?;
+        answered.map_err(|_| crate::connect::NO_ANSWER.to_owned())
+    }
+
+    /// The error says what the server has refused.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        self.subscriptions.lock().refusal.take().map_or(Ok(()), Err)
+    }
+
+    /// The number of messages that were dropped since the last call.
+    pub(crate) fn take_dropped(&self) -> u64 {
+        std::mem::take(&mut self.subscriptions.lock().dropped)
+    }
+
+    /// Ends the connection.
+    pub(crate) fn close(&self) {
+        self.send([]);
+    }
+
     async fn run(
         self,
         connection: Connection,
@@ -151,9 +196,15 @@ impl RawClient {
                     Some(bytes) = queued.recv() => bytes,
                     _ = pings.tick() => match has_moved() {
                         true => return Ok(()),
-                        false => b"PING\r\n".to_vec(),
+                        false => {
+                            self.ping(None);
+                            continue;
+                        }
                     },
                 };
+                if bytes.is_empty() {
+                    return Ok(());
+                }
                 writer.write_all(&bytes).await?;
                 writer.flush().await?;
             }
@@ -169,22 +220,32 @@ impl RawClient {
         let mut subscriptions = self.subscriptions.lock();
         subscriptions.has_ended = true;
         subscriptions.by_id.clear();
+        subscriptions.pings.clear();
     }
 
     async fn read(&self, mut reader: BufReader<impl AsyncRead + Unpin>) -> io::Result<()> {
         loop {
             match timeout(SILENCE_MAX, Frame::read(&mut reader)).await?? {
                 Frame::Message(id, message) => {
-                    if let Some(sender) = self.subscriptions.lock().by_id.get(&id) {
-                        let _is_full = sender.try_send(*message);
+                    let mut subscriptions = self.subscriptions.lock();
+                    if let Some(sender) = subscriptions.by_id.get(&id)
+                        && sender.try_send(*message).is_err()
+                    {
+                        subscriptions.dropped += 1;
                     }
                 }
                 Frame::Ping => self.send("PONG\r\n"),
                 // The server closes the connection after any error except a missing permission.
                 Frame::Error(error) => {
-                    tracing::debug!(error, "the NATS server has refused something")
+                    tracing::debug!(error, "the NATS server has refused something");
+                    self.subscriptions.lock().refusal = Some(error);
                 }
-                Frame::Info(_) | Frame::Pong | Frame::Other => {}
+                Frame::Pong => {
+                    if let Some(Some(waiting)) = self.subscriptions.lock().pings.pop_front() {
+                        let _has_left = waiting.send(());
+                    }
+                }
+                Frame::Info(_) | Frame::Other => {}
             }
         }
     }

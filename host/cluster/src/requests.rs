@@ -127,6 +127,7 @@ impl IncomingRequests {
             let Some(RawMessage {
                 message,
                 unreadable,
+                ..
             }) = self.arrived.pop_front()
             else {
                 self.receive().await?;

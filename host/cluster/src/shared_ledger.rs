@@ -340,7 +340,8 @@ impl SharedLedger {
     pub async fn outgoing_events(
         &self,
         ledger: &dyn Ledger,
+        batch: Option<usize>,
     ) -> Result<(OutgoingEvents, u64), ServerError> {
-        OutgoingEvents::open(self.server.clone(), ledger).await
+        OutgoingEvents::open(self.server.clone(), ledger, batch).await
     }
 }

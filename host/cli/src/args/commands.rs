@@ -309,9 +309,12 @@ pub(crate) struct UnloadArgs {
 pub(crate) struct FlowArgs {
     /// Id of the flow (the first digits are enough), or a file that `manes export` wrote
     pub(crate) id: String,
-    /// Show every call
+    /// Show every call, with one line for each HTTP request
     #[arg(long)]
     pub(crate) calls: bool,
+    /// Like --calls, but also show each call of an HTTP request
+    #[arg(long)]
+    pub(crate) all_calls: bool,
 }
 
 #[derive(Debug, Args)]
@@ -507,6 +510,9 @@ pub(crate) struct ReplayArgs {
     /// Also run a native program against its record, with the libraries of this project
     #[arg(long, conflicts_with_all = ["policy", "until"])]
     pub(crate) program: bool,
+    /// Run this capability on the calls that it has served, instead of the agents; --component and --current then replace it
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["policy", "until", "program"])]
+    pub(crate) capability: Option<String>,
 }
 
 #[derive(Debug, Args)]

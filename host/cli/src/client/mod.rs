@@ -365,10 +365,10 @@ async fn check_capabilities(host: &Host) -> anyhow::Result<()> {
         let waits_for = host.waits_for(&agent.name).await;
         if !waits_for.is_empty() {
             return Err(usage(format!(
-                "{} cannot start: it needs {}, and no capability in the manifest provides it; add a \
-                 section [capability.NAME]",
+                "{} cannot start: it needs {}; add a section [capability.NAME] for what is missing, or remove a grant \
+                 that is never used",
                 agent.name,
-                waits_for.join(", ")
+                manes_runtime::host::lacks::explain(&waits_for, &capabilities)
             )));
         }
     }

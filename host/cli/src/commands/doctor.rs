@@ -9,15 +9,21 @@ use crate::output::{print_line, print_note};
 use crate::{context, paths, render, service};
 use manes_build::sources::{self, BuildTarget};
 use manes_build::toolchain::{Toolchain, ToolchainError};
+use manes_engine::sandbox::component::CompiledComponent;
 use manes_ledger::{LedgerReader, OpenError};
 use manes_process::{BUBBLEWRAP_CURE, Method};
+use manes_runtime::host::lacks;
+use manes_runtime::manifest::ComponentFiles;
 use manes_runtime::query;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const RULES: &str = "rules";
 const MODELS: &str = "models";
+const CAPABILITIES: &str = "capabilities";
+const NATS: &str = "nats";
 /// The checks whose open findings are warnings.
-const WARNING: [&str; 2] = [RULES, MODELS];
+const WARNING: [&str; 4] = [RULES, MODELS, CAPABILITIES, NATS];
 
 /// Result of one check.
 struct DoctorCheck {
@@ -79,6 +85,8 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         .chain([confinement(global)])
         .chain(Box::pin(workspaces(global)).await)
         .chain(Box::pin(models(global)).await)
+        .chain(capabilities(global))
+        .chain(Box::pin(nats(global)).await)
         .chain(rules(global).await);
     let findings: Vec<DoctorCheck> = findings.collect();
     let style = render::Style::stdout();
@@ -271,6 +279,53 @@ async fn models(global: &Global) -> Vec<DoctorCheck> {
     };
     let names = manes_llm::ModelFactory::dropping_tools(&manifest).await;
     names.into_iter().map(check).collect()
+}
+
+/// The granted capabilities and tools that agents would lack. An application that embeds the host may provide them.
+fn capabilities(global: &Global) -> Vec<DoctorCheck> {
+    let lacking = || -> Option<Vec<String>> {
+        let manifest = context::manifest(global).ok()?;
+        let is_needed = |files: &ComponentFiles<'_>| {
+            let agent = manifest.agent.get(files.name);
+            agent.is_none_or(|agent| !agent.capabilities.is_empty())
+        };
+        let needed = Vec::from_iter(manifest.components().filter(is_needed));
+        needed.first()?;
+        manes_build::builder::write_own_components(&manifest).ok()?;
+        let (wasm, mut components) = (context::small_wasm().ok()?, BTreeMap::new());
+        for files in needed {
+            // Without the exports of a capability that is not built, nothing can be said.
+            match std::fs::read(manifest.resolve(files.component)) {
+                Ok(bytes) => {
+                    let loaded = CompiledComponent::new(&wasm, &bytes).ok()?;
+                    components.insert(files.name.to_owned(), loaded);
+                }
+                Err(_) if files.is_agent => {}
+                Err(_) => return None,
+            }
+        }
+        Some(lacks::at_start(&manifest, &components))
+    };
+    let help = "add or load the capability, or remove a grant that is never used";
+    let check = |found| DoctorCheck::open(CAPABILITIES, found, help);
+    lacking().into_iter().flatten().map(check).collect()
+}
+
+/// Reaches the server and the streams of `[nats]`.
+async fn nats(global: &Global) -> Vec<DoctorCheck> {
+    let Ok(manifest) = context::manifest(global) else {
+        return Vec::new();
+    };
+    let check = |(section, reached): (String, Result<(), _>)| match reached {
+        Ok(()) => DoctorCheck::good(NATS, format!("{section} reaches its server")),
+        Err(why) => DoctorCheck::open(
+            NATS,
+            format!("{section}: {why}"),
+            "a host keeps trying, and exchanges no events there until then",
+        ),
+    };
+    let tried = crate::cluster::nats_events::sections::try_all(global, &manifest).await;
+    tried.into_iter().map(check).collect()
 }
 
 /// The rules that cannot do what they say. They are a problem only if a host would refuse them.

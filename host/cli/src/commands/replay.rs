@@ -1,5 +1,6 @@
 //! `manes replay`: executes recorded attempts again, from their records alone.
 
+mod capability;
 mod report;
 
 use super::export;
@@ -48,6 +49,11 @@ async fn replay_from(
             }
             None => None,
         };
+    if let Some(name) = &args.capability {
+        let replayed =
+            capability::replay(global, args, records, &attempts, (name, other_component));
+        return conclude(global, args, Box::pin(replayed).await?);
+    }
     let first_agent = attempts.first().map_or("", |first| first.agent());
     let several_agents = attempts
         .iter()
@@ -76,9 +82,17 @@ async fn replay_from(
     }
     let progress = Progress::with_parts("replaying", attempts.len());
     let step = || progress.step();
-    let ReplayReply { reports, skipped } =
-        replay::replay_attempts(&mut replayer, records, &attempts, step).await;
+    let replayed = replay::replay_attempts(&mut replayer, records, &attempts, step).await;
     drop(progress);
+    conclude(global, args, replayed)
+}
+
+/// Prints the reports, and chooses the exit code.
+fn conclude(
+    global: &Global,
+    args: &ReplayArgs,
+    ReplayReply { reports, skipped }: ReplayReply,
+) -> anyhow::Result<CommandExit> {
     for attempt in &skipped {
         print_note!(
             "not replayed: {}  {}  attempt {}: {}",

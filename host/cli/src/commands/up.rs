@@ -7,8 +7,8 @@ mod process;
 
 use crate::args::{Global, UpArgs};
 use crate::client::HostClient;
-use crate::cluster::{health, shared};
-use crate::exit::{CommandExit, coded};
+use crate::cluster::{health, nats_events, shared};
+use crate::exit::{CommandExit, coded, usage};
 use crate::output::print_note;
 use crate::watch::StartingFiles;
 use crate::{build, context, paths};
@@ -54,6 +54,7 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
         shared::wait_for_server(global).await?;
     }
     let manifest = context::manifest(global)?;
+    nats_events::sections::check(global, &manifest).map_err(usage)?;
     if args.watch {
         process.starting = Some(StartingFiles::build(manifest).await?);
     } else {

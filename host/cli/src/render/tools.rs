@@ -40,3 +40,10 @@ pub(crate) fn end(call: &CallView) -> Option<(&str, Result<&str, &str>)> {
     let mut steps = [own::RESULT, own::CONTINUE].into_iter();
     Some((steps.find_map(|step| name.strip_suffix(step))?, result))
 }
+
+/// The warning of a list of tools that lacks a granted one.
+pub(crate) fn missing(call: &CallView) -> Option<&str> {
+    let is_list = call.function.starts_with("manes:tools/tools") && tool(call).is_none();
+    let notes = call.notes.as_ref().filter(|_| is_list)?;
+    notes.get("warning")?.as_str()
+}

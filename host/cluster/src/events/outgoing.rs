@@ -21,9 +21,9 @@ use std::sync::Arc;
 const PUBLISHED_BYTES_MAX: i64 = 1 << 30;
 /// On a small store, that size is divided by eight until it fits, down to this one.
 const PUBLISHED_BYTES_MIN: i64 = 2 << 20;
-const BATCH_EVENTS: usize = 256;
+pub(super) const BATCH_EVENTS: usize = 256;
 /// The blocks of the ledger use the same connection, and must not wait long behind a batch.
-const BATCH_BYTES: usize = 1 << 20;
+pub(super) const BATCH_BYTES: usize = 1 << 20;
 
 /// Publishes the events of the ledger for other programs. After an error, open it again.
 #[derive(Debug)]
@@ -40,8 +40,8 @@ pub struct OutgoingEvents {
     /// True if the server has stored the last message. Otherwise a batch has only one, because `last` may be out of date, and because
     /// plain subscribers also get the messages that the stream refuses.
     is_in_step: bool,
-    /// False unless an operator has marked the stream, because its readers may pass all headers on to a stream that would obey them.
-    may_batch: bool,
+    /// It is 1 unless the manifest or the stream allows more, because its readers may pass all headers on to a stream that would obey them.
+    batch_max: usize,
     /// The sequence number at which the present run begins, or 0 in the first one.
     run: u64,
     max_payload: usize,
@@ -52,6 +52,7 @@ impl OutgoingEvents {
     pub(crate) async fn open(
         server: Arc<NatsServer>,
         ledger: &dyn Ledger,
+        batch: Option<usize>,
     ) -> Result<(Self, u64), ServerError> {
         let name = server.out_name()?;
         let prefix = format!("manes.{name}.out.");
@@ -88,7 +89,7 @@ impl OutgoingEvents {
             batch: Vec::new(),
             bytes: 0,
             is_in_step: false,
-            may_batch: is_modern(found),
+            batch_max: batch.unwrap_or(if is_modern(found) { BATCH_EVENTS } else { 1 }),
             run,
         };
         Ok((outgoing, next))
@@ -97,11 +98,7 @@ impl OutgoingEvents {
     /// True if the batch must be [finished](Self::finish_batch) before the next event.
     #[must_use]
     pub const fn is_batch_full(&self) -> bool {
-        let events = if self.may_batch && self.is_in_step {
-            BATCH_EVENTS
-        } else {
-            1
-        };
+        let events = if self.is_in_step { self.batch_max } else { 1 };
         self.batch.len() >= events || self.bytes >= BATCH_BYTES
     }
 
@@ -130,7 +127,7 @@ impl OutgoingEvents {
             .message_id(id)
             .header("Content-Type", "application/cloudevents+json")
             .header(RECORD_HEADER, record.to_string().as_str());
-        if self.may_batch {
+        if self.batch_max > 1 {
             message = message.expected_last_sequence(self.last + self.batch.len() as u64);
         }
         if self.run > 0 {

@@ -4,8 +4,8 @@ use crate::nats::NatsServer;
 use crate::raw::{RawClient, RawMessage, RawSubscription};
 use crate::rivals::RIVAL;
 use crate::server::ServerError;
-use async_nats::StatusCode;
 use async_nats::jetstream::consumer::Info;
+use async_nats::{Client, StatusCode};
 use serde_json::json;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,7 +21,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(4);
 /// The deliveries of one consumer, with one open request at a time.
 #[derive(Debug)]
 pub(super) struct Deliveries {
-    pub(super) server: Arc<NatsServer>,
+    /// The server of a ledger, whose subjects a rival may use too.
+    ledger: Option<Arc<NatsServer>>,
     client: RawClient,
     subscription: RawSubscription,
     /// The subject for requests, and the beginning of the subjects for their answers.
@@ -37,34 +38,36 @@ pub(super) struct Deliveries {
 }
 
 impl Deliveries {
-    pub(super) async fn open(
-        server: Arc<NatsServer>,
+    /// `api` is the beginning of the subjects of JetStream.
+    pub(super) fn new(
+        (client, main, api): (RawClient, &Client, String),
         consumer: &Info,
-    ) -> Result<Self, ServerError> {
-        let (client, inbox) = (server.raw_client().await?, server.client().new_inbox());
+        ledger: Option<Arc<NatsServer>>,
+    ) -> Self {
+        let inbox = main.new_inbox();
         let limit = |limit: i64| {
             usize::try_from(limit)
                 .ok()
                 .filter(|limit| *limit > 0)
                 .unwrap_or(usize::MAX)
         };
-        Ok(Self {
+        Self {
             subscription: client.subscribe(&format!("{inbox}.*")),
-            subject: server.api_subject(&format!(
-                "CONSUMER.MSG.NEXT.{}.{}",
+            subject: format!(
+                "{api}CONSUMER.MSG.NEXT.{}.{}",
                 consumer.stream_name, consumer.name
-            )),
+            ),
             batch: BATCH_MESSAGES.min(limit(consumer.config.max_batch)),
             batch_bytes: BATCH_BYTES
-                .max(2 * server.max_payload())
+                .max(2 * main.server_info().max_payload)
                 .min(limit(consumer.config.max_bytes)),
-            server,
+            ledger,
             client,
             inbox,
             requests: 0,
             missing: 0,
             checked: VecDeque::new(),
-        })
+        }
     }
 
     fn reply_subject(&self) -> String {
@@ -91,12 +94,15 @@ impl Deliveries {
             )
             .await;
             if count.unwrap_or_default() == 0 {
+                self.client.check().map_err(ServerError::new)?;
                 return Err(ServerError::new(crate::connect::NO_ANSWER));
             }
             for raw in arrived {
                 self.take(raw)?;
             }
-            if !self.checked.is_empty() && self.server.has_rival().await {
+            if let Some(server) = self.ledger.as_ref().filter(|_| !self.checked.is_empty())
+                && server.has_rival().await
+            {
                 return Err(ServerError::new(RIVAL));
             }
         }

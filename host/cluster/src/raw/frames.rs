@@ -29,6 +29,8 @@ pub(crate) struct RawMessage {
     pub(crate) message: Message,
     /// Says which header is missing there, if it matters.
     pub(crate) unreadable: Option<String>,
+    /// The names of all missing headers, in lower case.
+    pub(crate) skipped: Vec<String>,
 }
 
 fn malformed() -> io::Error {
@@ -94,6 +96,7 @@ impl Frame {
                 length: subject.len() + total,
             },
             unreadable: None,
+            skipped: Vec::new(),
         };
         raw.read_headers(&head);
         let id = from_utf8(id).ok().and_then(|id| id.parse().ok());
@@ -141,7 +144,12 @@ impl RawMessage {
                     );
                     self.unreadable.get_or_insert(why);
                 }
-                None => {}
+                None if start.is_empty() => {}
+                None => {
+                    let name = start.split(|byte| *byte == b':').next().unwrap_or_default();
+                    self.skipped
+                        .push(name.trim_ascii().escape_ascii().to_string());
+                }
             }
         }
         self.message.headers = Some(headers).filter(|headers| !headers.is_empty());

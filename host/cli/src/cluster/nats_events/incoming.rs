@@ -5,19 +5,23 @@
 
 use super::RETRY;
 use super::delayed::DelayedThreads;
-use super::message::{MessageEvent, PRINCIPAL, fingerprint};
+use super::message::{MessageEvent, PRINCIPAL, fingerprint, submitter};
 use super::partitions::{self, Move};
 use super::refused;
-use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
+use manes_cluster::{IncomingEvent, IncomingEvents, ServerError, SharedLedger};
 use manes_engine::content::event::EventContent;
 use manes_format::ids::{hash, hex};
 use manes_policy::topic::Topic;
 use manes_runtime::host::{Host, HostError, Submission};
+use manes_runtime::manifest::NatsInput;
 use std::convert::Infallible;
+use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// Maximum number of messages that wait until their events are durable.
 const UNCONFIRMED_MAX: usize = 512;
+/// The time after which a message that no stream keeps tries a full queue again.
+const QUEUE_WAIT: Duration = Duration::from_millis(20);
 const ERASED: &str = "an earlier event had the same id, and its content is erased, so this message may repeat it; if it does not, send it with a new id";
 
 /// The answer to a message.
@@ -28,23 +32,54 @@ enum Reply {
     Delay,
 }
 
-/// Submits the messages of other programs as events.
+/// The subjects from which messages come.
+#[derive(Clone, Copy)]
+pub(super) enum Origin<'a> {
+    /// `manes.NAME.in`.
+    Ledger(&'a SharedLedger),
+    /// Those of `[nats.in.NAME]`.
+    Section(&'a str, &'a NatsInput),
+}
+
+/// Submits the messages on `manes.NAME.in` as events.
 pub(super) async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infallible, ServerError> {
-    let mut incoming = shared.incoming_events().await?;
+    receive_from(
+        host,
+        shared.incoming_events().await?,
+        Origin::Ledger(shared),
+    )
+    .await
+}
+
+pub(super) async fn receive_from(
+    host: &Host,
+    mut incoming: IncomingEvents,
+    origin: Origin<'_>,
+) -> Result<Infallible, ServerError> {
     let (unconfirmed, recorded) = mpsc::channel(UNCONFIRMED_MAX);
     let (own, (foreign, moves)) = (partitions::own(host), mpsc::channel(UNCONFIRMED_MAX));
+    let (submitter, input) = match origin {
+        Origin::Ledger(_) => (PRINCIPAL.to_owned(), None),
+        Origin::Section(name, input) => (submitter(name), Some(input)),
+    };
     let recording = async move {
         let mut delayed = DelayedThreads::default();
         loop {
-            let event = incoming.next().await?;
+            let mut event = incoming.next().await?;
+            if let Some(topic) = input.and_then(|input| input.topic.as_ref()) {
+                event.topic = topic.to_string();
+            }
             let content_type = event.content_type.clone();
-            let message = MessageEvent::read(
+            let mut message = MessageEvent::read(
                 host,
                 &event.topic,
                 content_type,
                 &event.headers,
                 &event.data,
             );
+            if let Some(Err(why)) = input.map(|input| message.restrict(host, &event, input)) {
+                event.unreadable.get_or_insert(why);
+            }
             // No other partition could do more with a message that is no event.
             let is_valid = event.unreadable.is_none() && event.topic.parse::<Topic>().is_ok();
             if let Some(home) = partitions::other_home(own, &message).filter(|_| is_valid) {
@@ -59,13 +94,22 @@ pub(super) async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infall
                 );
                 continue;
             }
-            match record(host, &event, message, &mut delayed).await? {
-                Reply::Confirm(records) => drop(unconfirmed.send((records, event)).await),
-                Reply::Delay => event.delay(RETRY).await,
+            loop {
+                match record(host, &submitter, &event, &message, &mut delayed).await? {
+                    Reply::Confirm(records) => {
+                        break drop(unconfirmed.send((records, event)).await);
+                    }
+                    Reply::Delay if event.is_stored() => break event.delay(RETRY).await,
+                    Reply::Delay => tokio::time::sleep(QUEUE_WAIT).await,
+                }
             }
         }
     };
-    let moving = partitions::move_messages(shared, host, moves);
+    let moving = async move {
+        if let Origin::Ledger(shared) = origin {
+            partitions::move_messages(shared, host, moves).await;
+        }
+    };
     tokio::join!(recording, confirm(host, recorded), moving).0
 }
 
@@ -84,8 +128,9 @@ async fn confirm(host: &Host, mut recorded: mpsc::Receiver<(u64, IncomingEvent)>
 
 async fn record(
     host: &Host,
+    submitter: &str,
     event: &IncomingEvent,
-    message: MessageEvent,
+    message: &MessageEvent,
     delayed: &mut DelayedThreads,
 ) -> Result<Reply, ServerError> {
     let MessageEvent {
@@ -100,11 +145,11 @@ async fn record(
     }
     let submitted = match &event.unreadable {
         Some(why) => Ok(Err(why.clone())),
-        None => submit(host, event, id, &content).await,
+        None => submit(host, submitter, event, id.as_ref(), content).await,
     };
     let records = match submitted {
         Ok(Ok(records)) => Ok(records),
-        Ok(Err(why)) => refused::keep(host, event, content, &why).await,
+        Ok(Err(why)) => refused::keep(host, submitter, event, content.clone(), &why).await,
         Err(error) => Err(error),
     };
     let records = match records {
@@ -124,11 +169,13 @@ async fn record(
 /// message is confirmed, or the reason why it can never become an event. `own_id` is that of a CloudEvent.
 async fn submit(
     host: &Host,
+    submitter: &str,
     event: &IncomingEvent,
-    own_id: Option<String>,
+    own_id: Option<&String>,
     content: &EventContent,
 ) -> Result<Result<u64, String>, HostError> {
-    let id = own_id.as_ref().unwrap_or(&event.id);
+    let id = own_id.unwrap_or(&event.id);
+    let is_of_sender = own_id.is_some() || event.has_own_id;
     // If the sender has used an id for different events, none of them may be lost, and each may be repeated.
     let of_cloud_event = own_id.iter().map(|id| {
         hex(&hash(
@@ -144,19 +191,18 @@ async fn submit(
         .enumerate()
     {
         let submission = Submission {
-            submitter: PRINCIPAL.to_owned(),
+            submitter: submitter.to_owned(),
             id,
             topic: event.topic.clone(),
             content: content.clone(),
         };
-        if tries == 0
-            && (own_id.is_some() || event.has_own_id)
-            && host.has_erased_namesake(&submission).await?
-        {
+        if tries == 0 && is_of_sender && host.has_erased_namesake(&submission).await? {
             return Ok(Err(ERASED.to_owned()));
         }
         match host.submit_in_order(submission).await {
-            Err(HostError::Conflict { .. }) => {}
+            Err(HostError::Conflict { .. }) if is_of_sender => {}
+            // An earlier delivery of this message has become an event, under another manifest.
+            Err(HostError::Conflict { .. }) => return Ok(Ok(0)),
             Err(
                 error
                 @ (HostError::Topic { .. } | HostError::Name(_) | HostError::EventSize { .. }),

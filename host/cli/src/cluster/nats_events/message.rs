@@ -1,14 +1,25 @@
 //! The event in a message of another program.
 
 use crate::cluster::cloud_events::{self, ForeignEvent};
+use manes_cluster::IncomingEvent;
 use manes_engine::content::event::{EventContent, EventData, THREAD, USER};
 use manes_format::ids::{hash, hex};
 use manes_runtime::host::Host;
-use serde_json::Value;
+use manes_runtime::manifest::{NatsInput, PassedHeader};
 use std::collections::BTreeMap;
 
 /// The principal of events from other programs.
 pub(super) const PRINCIPAL: &str = "client/nats";
+
+/// The header with the id of the ledger that has published a message for a section of its manifest.
+pub(super) const SENDER_HEADER: &str = "Manes-Ledger";
+/// The attribute with the whole subject of a message.
+pub(super) const SUBJECT: &str = "manessubject";
+
+/// The principal of the events from a section of `[nats]`.
+pub(super) fn submitter(section: &str) -> String {
+    format!("nats/{section}")
+}
 
 /// An id that depends on everything in a message.
 pub(super) fn fingerprint(purpose: &str, id: &str, topic: &str, content: &EventContent) -> String {
@@ -29,7 +40,63 @@ pub(super) struct MessageEvent {
     pub(super) content: EventContent,
 }
 
+fn thread_of(content: &EventContent) -> Option<String> {
+    let attributes = &content.extensions;
+    let name = attributes.get(THREAD).filter(|name| !name.is_empty())?;
+    Some(format!("{:?} {name}", attributes.get(USER)))
+}
+
 impl MessageEvent {
+    /// Keeps only what a section lets its senders choose. The error says why the message cannot become an event.
+    pub(super) fn restrict(
+        &mut self,
+        host: &Host,
+        event: &IncomingEvent,
+        input: &NatsInput,
+    ) -> Result<(), String> {
+        let attributes = &mut self.content.extensions;
+        let named = attributes.remove(USER);
+        attributes.retain(|name, _| !name.starts_with("manes"));
+        attributes.insert(SUBJECT.to_owned(), event.subject().to_owned());
+        if event.is_stored() {
+            self.id = None;
+        }
+        let header = |header: &PassedHeader| match event
+            .skipped
+            .contains(&header.name().to_ascii_lowercase())
+        {
+            true => Err(format!(
+                "its header {} is not of the form `Name: value` in UTF-8",
+                header.name()
+            )),
+            false => Ok(event.header(header.name())),
+        };
+        if let Some(chosen) = &input.user {
+            // A CloudEvent can also name its user in its body.
+            let user = match chosen.name().eq_ignore_ascii_case("ce-manesuser") {
+                true => named,
+                false => header(chosen)?,
+            };
+            let user = user.ok_or_else(|| {
+                format!(
+                    "it lacks the header {}, which names its user",
+                    chosen.name()
+                )
+            })?;
+            attributes.insert(USER.to_owned(), user);
+        }
+        for chosen in PassedHeader::with_tracing(&input.headers) {
+            attributes.extend(header(&chosen)?.map(|value| (chosen.attribute(), value)));
+        }
+        self.thread = thread_of(&self.content);
+        match event.header(SENDER_HEADER) == Some(host.ledger().id().to_string()) {
+            true => Err(format!(
+                "this ledger has published it itself, as its header {SENDER_HEADER} shows, so it could start a loop; choose a `subject` that leaves it out"
+            )),
+            false => Ok(()),
+        }
+    }
+
     pub(super) fn user(&self) -> Option<&str> {
         self.content.extensions.get(USER).map(String::as_str)
     }
@@ -42,22 +109,10 @@ impl MessageEvent {
         headers: &BTreeMap<String, String>,
         data: &[u8],
     ) -> Self {
-        let data = match String::from_utf8(data.to_vec()) {
-            Ok(text) => EventData::Text(text),
-            Err(bytes) => EventData::Bytes(bytes.into_bytes()),
-        };
-        let by_content = match &data {
-            EventData::Text(text) if serde_json::from_str::<Value>(text).is_ok() => {
-                "application/json"
-            }
-            EventData::Text(_) => "text/plain",
-            EventData::Bytes(_) => "application/octet-stream",
-        };
-        let mut content = EventContent {
-            content_type: content_type.unwrap_or_else(|| by_content.to_owned()),
-            data,
-            extensions: BTreeMap::new(),
-        };
+        let mut content = EventContent::recognised(data.to_vec());
+        if let Some(named) = content_type {
+            content.content_type = named;
+        }
         let user = cloud_events::user(headers, &content);
         content
             .extensions
@@ -70,12 +125,9 @@ impl MessageEvent {
                 .any(|pattern| pattern.matches(&topic))
         });
         let foreign = ForeignEvent::read(headers, &content);
-        let thread = foreign.as_ref().and_then(|foreign| {
-            let attributes = &foreign.content.extensions;
-            let name = attributes.get(THREAD).filter(|name| !name.is_empty())?;
-            Some(format!("{:?} {name}", attributes.get(USER)))
-        });
-
+        let thread = foreign
+            .as_ref()
+            .and_then(|foreign| thread_of(&foreign.content));
         let Some(foreign) = foreign else {
             return Self {
                 id: None,

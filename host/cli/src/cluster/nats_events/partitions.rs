@@ -2,7 +2,7 @@
 
 use super::RETRY;
 use super::answer::Answer;
-use super::message::MessageEvent;
+use super::message::{MessageEvent, PRINCIPAL};
 use super::order::{Order, Turn};
 use super::refused;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
@@ -87,7 +87,7 @@ async fn move_one(
             "together with its id, it exceeds max_payload of the NATS server, so it cannot be passed to partition {home}"
         );
         // Without a confirmation, the server delivers it again.
-        if refused::keep(host, &event, message.content, &why)
+        if refused::keep(host, PRINCIPAL, &event, message.content, &why)
             .await
             .is_err()
         {

@@ -1,16 +1,14 @@
 //! Keeps a message that cannot become an event for a person.
 
-use super::message::PRINCIPAL;
+use super::message::SUBJECT;
 use manes_cluster::IncomingEvent;
 use manes_engine::content::event::EventContent;
 use manes_runtime::host::{Host, HostError, Submission};
 
-/// The attribute with the whole subject of the message.
-const SUBJECT: &str = "manessubject";
-
 /// Returns the number of records that must be durable before the message is confirmed.
 pub(super) async fn keep(
     host: &Host,
+    submitter: &str,
     event: &IncomingEvent,
     mut content: EventContent,
     why: &str,
@@ -19,7 +17,7 @@ pub(super) async fn keep(
         .extensions
         .insert(SUBJECT.to_owned(), event.subject().to_owned());
     let submission = Submission {
-        submitter: PRINCIPAL.to_owned(),
+        submitter: submitter.to_owned(),
         // Two messages with the same fault are one letter only if they have the same id and content.
         id: super::message::fingerprint("refused", &event.id, &event.topic, &content),
         topic: event.topic.clone(),

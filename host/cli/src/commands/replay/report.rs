@@ -20,6 +20,7 @@ pub(super) fn print(reports: &[ReplayReport]) {
             .filter(|report| !is_repeated(report))
             .map(|report| finding(report, style)),
     );
+    print_once(reports.iter().filter_map(shifted_clocks));
     if !reports.is_empty() && reports.iter().all(|report| report.stopped_before.is_none()) {
         print_summary(reports, style);
         print_once(
@@ -29,6 +30,21 @@ pub(super) fn print(reports: &[ReplayReport]) {
                 .filter_map(|report| repeated_failure(report, style)),
         );
     }
+}
+
+/// The name of the agent, and of its capability if that has run instead.
+fn name(report: &ReplayReport) -> String {
+    let capability = report.capability.iter().map(|name| format!("/{name}"));
+    once(report.agent.clone()).chain(capability).collect()
+}
+
+fn shifted_clocks(report: &ReplayReport) -> Option<Vec<String>> {
+    report.shifted_clocks.first()?;
+    Some(vec![format!(
+        "clock readings have shifted: this build of {} reads the {} more or less often than the recorded one, so it may compute other times",
+        name(report),
+        report.shifted_clocks.join(" and the ").replace('-', " ")
+    )])
 }
 
 /// The attempts of one event often say the same.
@@ -44,7 +60,7 @@ fn print_once(findings: impl Iterator<Item = Vec<String>>) {
 fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
     let who = format!(
         "{}  {}",
-        style.name(&report.agent),
+        style.name(&name(report)),
         report.activation.short()
     );
     let mut lines = Vec::new();
@@ -76,6 +92,9 @@ fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
             render::plain(failure)
         ));
         match &report.last_call {
+            _ if report.capability.is_some() => {
+                lines.extend(report.difference.as_deref().map(render::plain))
+            }
             Some(next) => {
                 lines.push(
                     "The agent would make this call next. The record ends here, so the code behind it has not run; check that the failed line lies before it:"
@@ -153,7 +172,7 @@ fn repeated_failure(report: &ReplayReport, style: Style) -> Option<Vec<String>> 
         } else {
             "fails again"
         }),
-        style.name(&report.agent),
+        style.name(&name(report)),
         report.activation.short()
     );
     Some([vec![head], render::place(&report.stderr, &report.stack)].concat())

@@ -25,10 +25,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::io::DuplexStream;
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 /// Time limit for telling clients that the host has stopped.
 const FAREWELL: Duration = Duration::from_secs(1);
+
+/// The longest time for which the line "ready" waits for the sections of `[nats]`.
+const SUBSCRIBING_MAX: Duration = Duration::from_secs(5);
 
 /// Reasons to stop that are not errors.
 enum ServeEnd {
@@ -124,9 +128,11 @@ pub(super) async fn run(
         .watch
         .then(|| (HostClient::Own(api, host.clone()), process.starting.take()));
     let late = process.parts.providers.late.clone().unwrap_or_default();
+    let (starting, subscribed) = mpsc::channel(1);
     let ended = match begun {
         Ok(()) => tokio::select! {
-            served = serve(global, &host, &path, &links, process, signals) => served,
+            served = serve(global, &host, (&path, &links), subscribed, process, signals) => served,
+            never = Box::pin(nats_events::sections::exchange(global, &host, shared.as_ref(), starting)) => match never {},
             never = background_work(global, &host, watching, shared.as_ref().map(|shared| (shared, member.as_ref())), public_url) => match never {},
             never = outcomes::take_own(&host, &late), if shared.is_some() => match never {},
         },
@@ -250,8 +256,8 @@ async fn background_work(
 async fn serve(
     global: &Global,
     host: &Host,
-    control: &Path,
-    links: &ObserverLinks,
+    (control, links): (&Path, &ObserverLinks),
+    mut subscribed: mpsc::Receiver<()>,
     process: &Process,
     signals: &mut Signals,
 ) -> anyhow::Result<ServeEnd> {
@@ -267,6 +273,8 @@ async fn serve(
             () = failed(host) => return Ok(ServeEnd::Failed),
         }
     }
+    // A script may publish on a plain subject as soon as it reads the next line.
+    let _is_slow = tokio::time::timeout(SUBSCRIBING_MAX, subscribed.recv()).await;
     if let Err(error) = announce(global, host, control, links).await? {
         return Ok(ServeEnd::OutputClosed(error));
     }

@@ -1,0 +1,191 @@
+//! Connects the sections of `[nats]` to their server. Each has its own connection, so a fault of one stops no other.
+
+use super::incoming::{Origin, receive_from};
+use super::outgoing::publish_section;
+use super::{following, repeat};
+use crate::args::Global;
+use crate::paths;
+use futures_util::future::{join_all, join3};
+use manes_cluster::{
+    Credentials, Problem, Publisher, ServerError, SharedAddress, SharedLedger, StreamReading,
+    UserServer,
+};
+use manes_runtime::host::Host;
+use manes_runtime::manifest::{Manifest, NatsInput, NatsOutput, NatsStart};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::Arc;
+use tokio::sync::mpsc;
+
+const URL: &str = "NATS_URL";
+
+/// The server of the sections, with the credentials that it may get.
+///
+/// A manifest may come from a stranger. So the secret ones go only to a server that the user has named: that of the ledger, or the
+/// one in `NATS_URL`.
+fn server(global: &Global, manifest: &Manifest) -> Result<(SharedAddress, Credentials), String> {
+    let parsed = |url: &str, place: &str| {
+        let address = SharedAddress::of_servers(url);
+        address.ok_or_else(|| format!("{place} is not an address such as nats://127.0.0.1:4222"))
+    };
+    let variable = std::env::var(URL).ok().filter(|url| !url.is_empty());
+    let of_user = variable.map(|url| parsed(&url, URL)).transpose()?;
+    let of_ledger = paths::shared_ledger(global).map_err(|error| error.to_string())?;
+    let named = Vec::from_iter(of_user.into_iter().chain(of_ledger));
+    let address = match &manifest.nats.url {
+        Some(url) => parsed(
+            manifest.variable(url, &mut Vec::new())?.reveal(),
+            "`url` in [nats]",
+        )?,
+        None => (named.first().cloned())
+            .ok_or("[nats] names no server; add url = \"nats://HOST:PORT\", or set NATS_URL")?,
+    };
+    let credentials = Credentials::from_variables(|name| std::env::var(name).ok());
+    Ok(
+        match named.iter().any(|one| one.servers() == address.servers()) {
+            true => (address, credentials),
+            false => (address, credentials.without_secrets()),
+        },
+    )
+}
+
+/// Refuses a manifest whose sections could never connect.
+pub(crate) fn check(global: &Global, manifest: &Manifest) -> Result<(), String> {
+    let nats = &manifest.nats;
+    match nats.inputs.is_empty() && nats.outputs.is_empty() {
+        true => Ok(()),
+        false => server(global, manifest).map(drop),
+    }
+}
+
+async fn connect(global: &Global, manifest: Arc<Manifest>) -> Result<UserServer, ServerError> {
+    let global = global.clone();
+    // A secret can come from a command.
+    let found = tokio::task::spawn_blocking(move || server(&global, &manifest)).await;
+    let (address, credentials) = found.map_err(ServerError::new)?.map_err(ServerError::new)?;
+    UserServer::connect(&address, &credentials).await
+}
+
+fn subjects_of(output: &NatsOutput) -> &str {
+    let own = output.subject.as_ref();
+    own.map_or(output.topic.as_str(), |subject| subject.as_str())
+}
+
+/// Tries to reach the server and the stream of each section, without changing anything.
+pub(crate) async fn try_all(
+    global: &Global,
+    manifest: &Manifest,
+) -> Vec<(String, Result<(), ServerError>)> {
+    let inputs = manifest.nats.inputs.iter().map(|(name, one)| {
+        let subject = one.subject.as_ref().map(|subject| subject.as_str());
+        (format!("[nats.in.{name}]"), one.stream.as_deref(), subject)
+    });
+    let outputs = (manifest.nats.outputs.iter()).map(|(name, one)| {
+        (
+            format!("[nats.out.{name}]"),
+            one.stream.as_deref(),
+            Some(subjects_of(one)),
+        )
+    });
+    let mut tried = Vec::new();
+    for (section, stream, subject) in Vec::from_iter(inputs.chain(outputs)) {
+        let reached = match (connect(global, Arc::new(manifest.clone())).await, stream) {
+            (Ok(server), Some(stream)) => server.check_stream(stream, subject).await,
+            (connected, _) => connected.map(drop),
+        };
+        tried.push((section, reached));
+    }
+    tried
+}
+
+/// Exchanges events for the sections of the active manifest. `starting` is dropped when each input has tried to connect.
+pub(crate) async fn exchange(
+    global: &Global,
+    host: &Host,
+    shared: Option<&SharedLedger>,
+    starting: mpsc::Sender<()>,
+) -> Infallible {
+    let mut starting = Some(starting);
+    following(
+        host,
+        |manifest| manifest.nats.clone(),
+        |nats| {
+            let starting = starting.take();
+            async move {
+                let problems = Mutex::new(BTreeMap::new());
+                let report = |what: &str, why: Option<String>| {
+                    let mut problems = problems.lock();
+                    problems.insert(what.to_owned(), why);
+                    let all = Vec::from_iter(problems.values().flatten().cloned());
+                    let why = (!all.is_empty()).then(|| all.join("; "));
+                    shared.map(|shared| shared.set_problem(Problem::Subjects, why));
+                };
+                report("", None);
+                let report = &report;
+                let inputs = join_all(nats.inputs.iter().map(|(name, input)| {
+                    let starting = Mutex::new(starting.clone());
+                    async move {
+                        let what = format!("receive the events of [nats.in.{name}]");
+                        repeat(
+                            |why| report(&what, why),
+                            &what,
+                            || receive(global, host, (name, input), starting.lock().take()),
+                        )
+                        .await
+                    }
+                }));
+                drop(starting);
+                let outputs = join_all(nats.outputs.iter().map(|(name, output)| async move {
+                    let what = format!("publish the events of [nats.out.{name}]");
+                    repeat(
+                        |why| report(&what, why),
+                        &what,
+                        || publish(global, host, (name, output)),
+                    )
+                    .await
+                }));
+                join3(inputs, outputs, pending()).await.2
+            }
+        },
+    )
+    .await
+}
+
+async fn receive(
+    global: &Global,
+    host: &Host,
+    (name, input): (&str, &NatsInput),
+    starting: Option<mpsc::Sender<()>>,
+) -> Result<Infallible, ServerError> {
+    let server = connect(global, host.manifest()).await?;
+    let subject = input.subject.as_ref().map(|subject| subject.as_str());
+    let incoming = match &input.stream {
+        Some(stream) => {
+            let reading = StreamReading {
+                stream,
+                subject,
+                consumer: &format!("manes-{}-{name}", host.ledger().id().short()),
+                only_new: input.start == Some(NatsStart::New),
+            };
+            server.read(reading, || drop(starting)).await?
+        }
+        None => {
+            let subscribed = server.subscribe(subject.unwrap_or_default()).await;
+            drop(starting);
+            subscribed?
+        }
+    };
+    receive_from(host, incoming, Origin::Section(name, input)).await
+}
+
+async fn publish(
+    global: &Global,
+    host: &Host,
+    (name, output): (&str, &NatsOutput),
+) -> Result<Infallible, ServerError> {
+    let server = connect(global, host.manifest()).await?;
+    let publisher = Publisher::open(server, output.stream.as_deref(), subjects_of(output)).await?;
+    publish_section(host, (name, output), publisher).await
+}
