@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot take work ({{ $labels.kind }}); run `manes hosts`"
       - alert: ManesEventsStopped
-        expr: manes_problem{kind=~"incoming|outgoing"} == 1
+        expr: manes_problem{kind=~"incoming|outgoing|subjects"} == 1
         for: 2m
         labels: { severity: critical }
         annotations:

@@ -63,6 +63,8 @@ class DistantCluster(Cluster):
 class Client:
     """A program beside the server."""
 
+    stream = "MANES_test_{}"
+
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.reader, self.writer = reader, writer
         writer.write(b'CONNECT {"verbose":false}\r\nSUB answers 1\r\n')
@@ -72,7 +74,7 @@ class Client:
         self.writer.write(f"PUB {subject} {len(text)}\r\n{text}\r\n".encode())
 
     async def ask(self, verb: str, direction: str, **request: Any) -> Any:
-        self.publish(f"$JS.API.STREAM.{verb}.MANES_test_{direction} answers", request)
+        self.publish(f"$JS.API.STREAM.{verb}.{self.stream.format(direction)} answers", request)
         while not (line := await self.reader.readuntil(b"\r\n")).startswith(b"MSG"):
             if line.startswith(b"PING"):
                 self.writer.write(b"PONG\r\n")
@@ -101,14 +103,12 @@ async def plain_rate(client: Client, replicas: int, messages: int) -> float:
 
 async def measure(options: argparse.Namespace, users: int) -> None:
     with DistantCluster(options.manes) as cluster:
-        await cluster.build(HERE / "agent", MANIFEST)
+        await cluster.build(HERE / "agent", MANIFEST + "[nats]\nout_batch = 256\n" * options.batches)
         await cluster.start_servers(options.servers)
         host = await cluster.add_host()
         client = Client(*await asyncio.open_connection(LOOPBACK, cluster.servers[0].port))
         await client.wait_for("in", consumer_count=1)
         settings = (await client.wait_for("out"))["config"]
-        if options.batches:
-            settings["metadata"] = {"manes": "2"}
         await client.ask("UPDATE", "out", **settings | {"max_msg_size": 1})
         await host.stop(signal.SIGTERM)
         host.start()

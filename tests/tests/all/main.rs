@@ -33,6 +33,7 @@ mod memory;
 mod models;
 mod native;
 mod native_capability;
+mod other_hosts;
 mod own;
 mod packages;
 mod partitions;

@@ -33,6 +33,7 @@ mod private;
 mod project;
 pub(crate) mod proofs;
 mod replay;
+mod replay_edits;
 mod run;
 mod show;
 mod steer;

@@ -7,6 +7,7 @@
 //! needs a network. Where it is missing, its tests are skipped.
 
 mod hot_load;
+mod log_lines;
 mod overlap;
 mod projects;
 pub(crate) mod tools;
