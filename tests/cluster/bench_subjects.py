@@ -8,7 +8,6 @@ import argparse
 import asyncio
 import base64
 import json
-import os
 import signal
 import time
 from pathlib import Path
@@ -16,11 +15,9 @@ from typing import Any
 
 from bench_events import TARGET, Client, DistantCluster, stored_rate
 from cluster import HERE, Failed, run, until
-from network import LOOPBACK, listen
+from network import LOOPBACK
 
-MANIFEST = """
-results = ["note"]
-
+SECTIONS = """
 [nats.in.notes]
 stream = "BENCH_from"
 topic = "note"
@@ -29,6 +26,9 @@ topic = "note"
 topic = "note"
 subject = "copies"
 stream = "BENCH_to"
+"""
+MANIFEST = """
+results = ["note"]
 
 [role.unused]
 prompt = "Say ok."
@@ -48,7 +48,6 @@ async def measure(options: argparse.Namespace) -> None:
     with DistantCluster(options.manes) as cluster:
         await cluster.build(HERE / "agent", MANIFEST)
         # A host that is added before the servers keeps its ledger in a folder.
-        os.environ["NATS_URL"] = f"nats://{LOOPBACK}:{await listen(lambda *_: asyncio.sleep(0))}"
         host = await cluster.add_host()
         await host.manes("pause", "unused")
         await host.stop(signal.SIGTERM)
@@ -60,6 +59,8 @@ async def measure(options: argparse.Namespace) -> None:
         for number in range(options.events):
             client.publish("notes", {"id": number, "text": "x" * 200})
         await client.wait_for("from", last_seq=options.events)
+        with (host.folder / "manes.toml").open("a") as manifest:
+            manifest.write(SECTIONS)
         host.start()
 
         async def has_begun() -> Any:
