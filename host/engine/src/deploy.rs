@@ -162,7 +162,7 @@ impl Deployment {
             section: self.section(),
             env: self.variables(),
             config: self.config.clone(),
-            component: Some(self.component.clone()),
+            imports: self.component.imports.clone(),
             attempt,
             log_bytes_max: usize::try_from(self.limits.log_kib << 10).unwrap_or(usize::MAX),
         }
@@ -386,7 +386,7 @@ impl DeploymentBody {
 #[must_use]
 pub fn contracts(loaded: &CompiledComponent, capabilities: &Capabilities) -> Contracts {
     let digests = || {
-        [&loaded.imports, &*loaded.exports]
+        [&loaded.imports, &loaded.exports]
             .map(|all| all.iter().map(|(id, i)| (id.clone(), i.digest())).collect())
     };
     let [imports, exports] = loaded.contracts.get_or_init(digests).clone();

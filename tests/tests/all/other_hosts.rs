@@ -135,7 +135,7 @@ fn a_server_that_waits_for_a_capability_answers_at_once() {
 }
 
 #[test]
-fn messages_are_events_and_requests_are_tasks() {
+pub(crate) fn messages_are_events_and_requests_are_tasks() {
     let script = components::path("script");
     let desk = Desk::new(&format!(
         "{}{}[agent.mute]\ncomponent = {script:?}\nsubscribe = ['mute']\npublish = ['noted']\n",

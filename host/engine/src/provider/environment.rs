@@ -2,9 +2,9 @@
 
 use super::{CommandRun, GrantedFolders, HostProviders};
 use crate::content::snippet::CurrentSnippet;
+use crate::interface::Interface;
 use crate::journal::Journal;
 use crate::limits::STDERR_TAIL_BYTES;
-use crate::sandbox::component::CompiledComponent;
 use manes_policy::grants::Grants;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
@@ -25,8 +25,8 @@ pub struct GuestEnvironment {
     pub env: Vec<(String, String)>,
     /// The config from the manifest.
     pub config: ComponentConfig,
-    /// Its component, whose imports say which types it expects.
-    pub component: Option<Arc<CompiledComponent>>,
+    /// The imports of its component, which say which types it expects.
+    pub imports: Arc<BTreeMap<String, Interface>>,
     /// The number of the attempt, from 1.
     pub attempt: u32,
     /// The maximum number of bytes that the guest may log.

@@ -198,7 +198,7 @@ impl ComponentCapability {
             section: format!("[{}.{}]", self.kind(), self.name),
             env: deploy::variables(&self.config, &self.env),
             config: self.config.clone(),
-            component: Some(self.component.clone()),
+            imports: self.component.imports.clone(),
             attempt: 1,
             log_bytes_max: usize::try_from(self.limits.log_kib << 10).unwrap_or(usize::MAX),
         }

@@ -3,7 +3,6 @@
 //! A published message is an event that the attempt emits at its end, and a request is a task. So the grants, the limits and the records
 //! of events cover both, and nothing here needs a record of its own.
 
-use super::store_data::StoreData;
 use crate::abort::AbortReason;
 use crate::call_path::CallPath;
 use crate::content::event::{Draft, Event, EventContent, EventData, Payload, WitFailure};
@@ -31,8 +30,8 @@ struct Message {
 }
 
 /// Gives an event to the exported interface `handler` of an agent.
-pub(crate) async fn deliver(
-    store: &mut Store<StoreData>,
+pub(crate) async fn deliver<T: Send>(
+    store: &mut Store<T>,
     instance: &Instance,
     handler: &str,
     agent: &str,

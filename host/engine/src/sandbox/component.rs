@@ -43,7 +43,7 @@ pub struct CompiledComponent {
     /// Size in bytes.
     pub bytes: usize,
     /// Imports by compatible name.
-    pub imports: BTreeMap<String, Interface>,
+    pub imports: Arc<BTreeMap<String, Interface>>,
     /// Exports by compatible name.
     pub exports: Arc<BTreeMap<String, Interface>>,
     /// The digests of the imports and of the exports, once a deployment has needed them.
@@ -145,7 +145,7 @@ impl CompiledComponent {
             functions: ExportedFunctions::new(&exports, bare.collect(), &comments),
             digest,
             bytes: bytes.len(),
-            imports,
+            imports: Arc::new(imports),
             exports: Arc::new(exports),
             contracts: OnceLock::new(),
             pre,

@@ -243,8 +243,7 @@ impl StoreInstance {
 
     /// True if the guest has imported `get-many` in the form that also returns the keys without a value.
     fn wants_all_keys(&self, function: &FunctionId) -> bool {
-        let component = self.guest.component.as_ref();
-        let imported = component.and_then(|component| find_function(&component.imports, function));
+        let imported = find_function(&self.guest.imports, function);
         matches!(
             imported.and_then(|imported| imported.signature.result),
             Some(Shape::Result(Some(items), _)) if matches!(&*items, Shape::List(item) if matches!(**item, Shape::Tuple(_)))

@@ -8,7 +8,7 @@ type Test = fn() -> Result<()>;
 #[test]
 fn every_fixture_has_its_test() -> Result<()> {
     // The tests are named by path, so that a removed test is a compiler error.
-    let tested: [(&str, Test); 15] = [
+    let tested: [(&str, Test); 16] = [
         (
             "ask",
             crate::tasks::the_outcomes_are_in_the_order_of_the_tasks,
@@ -31,6 +31,10 @@ fn every_fixture_has_its_test() -> Result<()> {
         ),
         ("juggler", || {
             crate::waiting::overlap::grants_budgets_and_approvals_hold_for_started_calls();
+            Ok(())
+        }),
+        ("migrant", || {
+            crate::other_hosts::messages_are_events_and_requests_are_tasks();
             Ok(())
         }),
         ("payer", || {
