@@ -90,11 +90,11 @@ pub struct ReplayReport {
     #[serde(default)]
     pub native: Option<NativeReplay>,
     /// The capability that has run instead of the agent, if any. After a `past_failure`, `difference` says what it does now.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub capability: Option<String>,
     /// The clocks, `wall-clock` or `monotonic-clock`, that another component has read more or less often. Its times may then differ from
     /// the recorded ones.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     pub shifted_clocks: Vec<String>,
 }
 

@@ -61,9 +61,14 @@ impl SharedAddress {
     #[must_use]
     pub fn of_servers(url: &str) -> Option<Self> {
         let (scheme, rest) = url.trim().split_once("://").unwrap_or(("nats", url.trim()));
+        // A client would end the name of the host at these characters, and so reach another server than the one that is shown.
+        if rest.contains(['#', '?', '\\']) {
+            return None;
+        }
+        let prefix = format!("{scheme}://");
         let hosts = rest.split(',').map(|server| {
             let server = server.trim().trim_end_matches('/');
-            server.rsplit_once("://").map_or(server, |(_, host)| host)
+            server.strip_prefix(&prefix).unwrap_or(server)
         });
         let address = format!("{scheme}://{}/-", Vec::from_iter(hosts).join(","));
         let address: Self = address.parse().ok()?;

@@ -27,7 +27,7 @@ const RESERVED: [&str; 13] = [
     "natsmsgid",
 ];
 
-/// `[nats]`.
+/// Connects agents to [your own subjects and streams](subjects.md).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct NatsSection {
@@ -78,6 +78,9 @@ pub struct NatsInput {
     #[serde(default)]
     #[schemars(with = "Option<String>", extend("examples" = ["X-Customer"]))]
     pub user: Option<PassedHeader>,
+    /// True if the text of a message counts for [`from event`](rules.md#conditions). Leave it out if strangers may have written that text.
+    #[serde(default)]
+    pub trusted: bool,
 }
 
 /// The first message of a stream that becomes an event.
@@ -169,6 +172,19 @@ impl NatsOutput {
     #[must_use]
     pub fn position_key(name: &str) -> String {
         format!("nats/{name}")
+    }
+
+    /// The value under that key. It names the topic too, because a position says nothing about the events of another one.
+    #[must_use]
+    pub fn position(&self, record: u64) -> String {
+        format!("{record} {}", self.topic)
+    }
+
+    /// The record and the topic in such a value.
+    #[must_use]
+    pub fn read_position(value: &str) -> Option<(u64, Pattern)> {
+        let (record, topic) = value.split_once(' ')?;
+        Some((record.parse().ok()?, topic.parse().ok()?))
     }
 
     fn subjects(&self) -> Option<Pattern> {

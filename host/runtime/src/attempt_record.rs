@@ -1,6 +1,6 @@
 //! The records of one attempt, and the recorded calls in the form that a replay needs.
 
-use manes_engine::content::event::{Event, TRUSTED, WEBHOOK};
+use manes_engine::content::event::{Event, NATS_SECTION, TRUSTED, WEBHOOK};
 use manes_engine::content::own;
 use manes_engine::content::snippet::is_snippet;
 use manes_engine::deploy::DeploymentBody;
@@ -273,8 +273,8 @@ pub(crate) fn attempts_of<A: Borrow<AttemptRecord>>(
 /// The event that started a flow. `None` if its data was erased.
 pub(crate) fn root_event(record: &Entry) -> Option<Arc<RootEvent>> {
     let event = Event::from_record(&record.envelope, record.body.as_deref()?)?;
-    let is_from_stranger =
-        event.source.starts_with(WEBHOOK) && !event.content.extensions.contains_key(TRUSTED);
+    let is_foreign = event.source.starts_with(WEBHOOK) || event.source.starts_with(NATS_SECTION);
+    let is_from_stranger = is_foreign && !event.content.extensions.contains_key(TRUSTED);
     let data = match is_from_stranger || is_schedule_of_agent(&event.source) {
         // A stranger or an agent has written the data, so it proves nothing.
         true => String::new(),

@@ -67,6 +67,11 @@ fn only_a_call_of_a_missing_optional_interface_fails() {
     let desk = Desk::new(&section("m", ""));
     assert_eq!(reply(&desk, "m", "tea"), "TEA");
     send(&desk, "m", "visit").refuses(3, &["no capability provides fixture:migrant/elsewhere"]);
+    let found = manes(&desk, "doctor").ok().stdout;
+    assert!(
+        found.contains("m fails if it calls fixture:migrant/elsewhere"),
+        "{found}"
+    );
 
     // Version 0.5.0 has proposed a grant for an interface that contains only types.
     let types = section("m", "").replace(
@@ -109,6 +114,8 @@ fn a_lacking_capability_is_named_in_the_run_the_flow_and_the_doctor() {
     let sent = manes(&desk, "emit a []").json();
     let shown = manes(&desk, &format!("flow {}", sent["flow"].as_str().unwrap())).ok();
     assert!(shown.stdout.contains(&waits), "{}", shown.stdout);
+    let hanging = manes(&desk, "run a [] --timeout 3").exits(6);
+    assert!(hanging.stderr.contains(&waits), "{}", hanging.stderr);
     manes(&desk, "load echo").ok();
     assert!(!manes(&desk, "run clerk hi").ok().stderr.contains("without"));
 }

@@ -244,6 +244,14 @@ fn every_key_is_described_and_every_example_of_the_schema_holds() {
                     json[section][name]["memory"] =
                         serde_json::json!(["shared/*", "thread/*", "user/*"]);
                 }
+                let own = &mut json[section][name];
+                match key.as_str() {
+                    "buckets" => own["capabilities"] = serde_json::json!(["wasi:keyvalue/store"]),
+                    "uses" => {
+                        *own = serde_json::json!({ key: example, "directories": [{ "host": "b", "guest": "/b", "access": "read-write" }] })
+                    }
+                    _ => {}
+                }
                 let checked = validator.validate(&json);
                 assert!(checked.is_ok(), "{section}.{key}: {example}");
                 let written = toml::to_string(&json).expect("TOML");

@@ -316,12 +316,12 @@ async fn nats(global: &Global) -> Vec<DoctorCheck> {
     let Ok(manifest) = context::manifest(global) else {
         return Vec::new();
     };
-    let check = |(section, reached): (String, Result<(), _>)| match reached {
-        Ok(()) => DoctorCheck::good(NATS, format!("{section} reaches its server")),
+    let check = |(section, reached): (String, Result<&str, _>)| match reached {
+        Ok(remark) => DoctorCheck::good(NATS, format!("{section} reaches its server{remark}")),
         Err(why) => DoctorCheck::open(
             NATS,
             format!("{section}: {why}"),
-            "a host keeps trying, and exchanges no events there until then",
+            "correct the section or the server; a running host keeps trying",
         ),
     };
     let tried = crate::cluster::nats_events::sections::try_all(global, &manifest).await;

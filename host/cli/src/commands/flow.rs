@@ -10,7 +10,7 @@ use manes_api::{CapabilityView, DeploymentsView};
 use manes_policy::topic::{Pattern, Topic};
 use manes_runtime::exported_flow::ExportedFlow;
 use manes_runtime::host::lacks;
-use manes_runtime::query::{self, FlowRecord};
+use manes_runtime::query;
 
 /// Prints the flow.
 pub(crate) fn flow(global: &Global, args: &FlowArgs) -> anyhow::Result<CommandExit> {
@@ -25,7 +25,9 @@ pub(crate) fn flow(global: &Global, args: &FlowArgs) -> anyhow::Result<CommandEx
         let id = manes_server::find_flow(&reader, &args.id)?;
         let record = query::gather(&reader, id)?;
         if record.open && !global.json {
-            waits = waiting_agents(query::deployed(&reader, 0)?, &record);
+            let topics = record.events.iter();
+            let topics = topics.filter_map(|event| event.envelope.topic.as_deref());
+            waits = waiting_agents(query::deployed(&reader, 0)?, topics);
         }
         (id, record)
     };
@@ -51,8 +53,11 @@ pub(crate) fn flow(global: &Global, args: &FlowArgs) -> anyhow::Result<CommandEx
     Ok(CommandExit::Done)
 }
 
-/// The agents that subscribe to an event of the flow, and wait for a capability.
-fn waiting_agents(deployed: DeploymentsView, flow: &FlowRecord) -> Vec<String> {
+/// The agents that subscribe to one of these topics, and wait for a capability.
+pub(super) fn waiting_agents<'a>(
+    deployed: DeploymentsView,
+    topics: impl Iterator<Item = &'a str>,
+) -> Vec<String> {
     let capabilities =
         Vec::from_iter(deployed.capabilities.into_iter().map(|one| CapabilityView {
             name: one.name,
@@ -60,10 +65,7 @@ fn waiting_agents(deployed: DeploymentsView, flow: &FlowRecord) -> Vec<String> {
             exports: one.exports,
             waits_for: one.waits_for,
         }));
-    let events = flow.events.iter();
-    let topics: Vec<Topic> = events
-        .filter_map(|event| event.envelope.topic.as_ref()?.parse().ok())
-        .collect();
+    let topics: Vec<Topic> = topics.filter_map(|topic| topic.parse().ok()).collect();
     let is_in_flow = |pattern: &String| {
         let pattern = pattern.parse::<Pattern>();
         pattern.is_ok_and(|pattern| topics.iter().any(|topic| pattern.matches(topic)))

@@ -130,7 +130,7 @@ async fn submit(
     })
 }
 
-/// Says why an attempt has failed as soon as it has, because the next one may be minutes away.
+/// Says what the event's agents wait for, and why an attempt has failed as soon as it has, because the next one may be minutes away.
 async fn show_retries(
     host: &HostClient,
     event: &SubmitRequest,
@@ -146,6 +146,11 @@ async fn show_retries(
     };
     // Most flows have ended by now, and the stream begins with the earlier records.
     tokio::time::sleep(RETRIES_DELAY).await;
+    if let Ok(deployed) = host.deployments().await {
+        for line in super::flow::waiting_agents(deployed, [event.topic.as_str()].into_iter()) {
+            waiting.note(&render::plain(&line));
+        }
+    }
     let home = manes_partitions::home_of(event.user.as_deref(), host.partitions());
     if let Ok(mut stream) = host.records(&query, Some(home)).await {
         let mut shown = HashSet::new();

@@ -92,7 +92,10 @@ pub(super) fn fold(calls: &[CallView], style: Style) -> Folded {
     let mut folded = Folded::new();
     for calls in members.values() {
         let sent = Vec::from_iter(calls.iter().filter(|call| name(call) == HANDLE));
-        if let [sent] = sent[..] {
+        // Without these calls, the line would show the defaults as the request's address.
+        let is_known = calls.iter().all(|call| call.args.is_some())
+            && (calls.iter()).any(|call| call.function.ends_with("[constructor]outgoing-request"));
+        if let ([sent], true) = (&sent[..], is_known) {
             folded.extend(calls.iter().map(|call| (call.record, None)));
             folded.insert(sent.record, Some(line(sent, calls, style)));
         }

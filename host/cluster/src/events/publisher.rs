@@ -6,6 +6,9 @@ use crate::server::ServerError;
 use async_nats::jetstream::context::PublishAckFuture;
 use async_nats::jetstream::message::PublishMessage;
 
+/// The largest headers that a stream stores.
+const HEAD_BYTES_MAX: usize = 65_535;
+
 /// A message for an event.
 #[derive(Debug)]
 pub struct OutgoingMessage {
@@ -27,6 +30,8 @@ pub struct Publisher {
     /// The record of each message in the batch, and the answer of the stream.
     batch: Vec<(u64, Option<PublishAckFuture>)>,
     bytes: usize,
+    /// False until a message has arrived. A stream that keeps refusing one message must not get the later ones again and again.
+    has_succeeded: bool,
 }
 
 impl Publisher {
@@ -50,13 +55,14 @@ impl Publisher {
             bytes_max,
             batch: Vec::new(),
             bytes: 0,
+            has_succeeded: false,
         })
     }
 
     /// True if the batch must be [finished](Self::finish_batch) before the next message.
     #[must_use]
     pub const fn is_batch_full(&self) -> bool {
-        self.batch.len() >= BATCH_EVENTS || self.bytes >= BATCH_BYTES
+        !self.has_succeeded || self.batch.len() >= BATCH_EVENTS || self.bytes >= BATCH_BYTES
     }
 
     /// Sends a message, and does not wait for the server. Returns the largest size instead if the message exceeds it.
@@ -76,6 +82,9 @@ impl Publisher {
         let head = format!("NATS/1.0\r\n{}\r\n", String::from_iter(lines));
         if head.len() + data.len() > self.bytes_max {
             return Ok(Some(self.bytes_max));
+        }
+        if head.len() > HEAD_BYTES_MAX {
+            return Ok(Some(HEAD_BYTES_MAX));
         }
         self.bytes += data.len();
         let mut answer = None;
@@ -103,6 +112,7 @@ impl Publisher {
     /// Returns the record of the first message that must be sent again, with the reason.
     pub async fn finish_batch(&mut self) -> Result<(), (u64, ServerError)> {
         self.bytes = 0;
+        self.has_succeeded |= !self.batch.is_empty();
         let stream = self.stream.as_deref().unwrap_or_default();
         for (record, answer) in std::mem::take(&mut self.batch) {
             let Some(answer) = answer else {

@@ -8,7 +8,7 @@ use crate::raw::RawClient;
 use crate::server::ServerError;
 use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, Info, pull::Config as PullConfig};
 use async_nats::jetstream::context::ConsumerInfoErrorKind;
-use async_nats::jetstream::stream::Stream;
+use async_nats::jetstream::stream::{RetentionPolicy, Stream};
 use manes_policy::topic::Pattern;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -55,7 +55,7 @@ impl UserServer {
             ServerError::new(match error {
                 ConnectError::Unreachable { reason, .. } => format!("cannot reach {servers}: {reason}"),
                 ConnectError::Credentials { .. } => format!(
-                    "{servers} refuses the credentials; set NATS_CREDS, NATS_NKEY, or NATS_USER and NATS_PASSWORD, which go only to the server in NATS_URL"
+                    "{servers} refuses the credentials; check those in `url`, or set NATS_CREDS, NATS_NKEY, or NATS_USER and NATS_PASSWORD, which go only to the server in NATS_URL"
                 ),
                 other => other.to_string(),
             })
@@ -101,12 +101,19 @@ impl UserServer {
         Ok(stream)
     }
 
-    /// Checks that a stream exists, and can contain messages on a subject.
+    /// The subjects of a stream, and whether it is a work queue.
     ///
     /// # Errors
-    /// It does not, or the server does not answer.
-    pub async fn check_stream(&self, name: &str, subject: Option<&str>) -> Result<(), ServerError> {
-        self.stream(name, subject).await.map(drop)
+    /// The stream does not exist or cannot contain messages on `subject`, or the server does not answer.
+    pub async fn describe(
+        &self,
+        name: &str,
+        subject: Option<&str>,
+    ) -> Result<(Vec<String>, bool), ServerError> {
+        let stream = self.stream(name, subject).await?;
+        let config = &stream.cached_info().config;
+        let is_queue = config.retention == RetentionPolicy::WorkQueue;
+        Ok((config.subjects.clone(), is_queue))
     }
 
     fn events(&self, source: Source) -> IncomingEvents {

@@ -37,6 +37,8 @@ pub const USER: &str = "manesuser";
 
 /// The beginning of the source of an event from a webhook. The name of its section follows.
 pub const WEBHOOK: &str = "webhook/";
+/// The beginning of the source of an event from a section of `[nats]`.
+pub const NATS_SECTION: &str = "nats/";
 /// The extension attribute of an event from a webhook whose text counts for `from event`.
 pub const TRUSTED: &str = "manestrusted";
 /// The extension attribute with the earlier messages that a chat client has sent, as JSON.

@@ -172,6 +172,7 @@ pub(super) fn changed_settings(ours: &Manifest, theirs: &Manifest) -> Vec<&'stat
         ("people", ours.people != theirs.people),
         ("schedule", ours.schedule != theirs.schedule),
         ("webhook", ours.webhook != theirs.webhook),
+        ("nats", ours.nats != theirs.nats),
         ("notify", ours.notify != theirs.notify),
         ("sign_in", ours.sign_in != theirs.sign_in),
         ("chat", ours.chat != theirs.chat),

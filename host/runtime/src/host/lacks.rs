@@ -34,14 +34,27 @@ pub(super) fn is_built_in(interface: &str) -> bool {
 /// Says why nothing provides these interfaces.
 #[must_use]
 pub fn explain(interfaces: &[String], capabilities: &[CapabilityView]) -> String {
-    let explained = interfaces.iter().map(|interface| {
+    let (mut explained, mut unknown) = (Vec::new(), Vec::new());
+    for interface in interfaces {
         let exports = |one: &&CapabilityView| one.exports.contains(interface);
         match capabilities.iter().find(exports) {
-            Some(one) => format!("{interface}, whose capability {}", hindrance(one)),
-            None => format!("{interface}, which no capability provides"),
+            Some(one) => {
+                explained.push(format!("{interface}, whose capability {}", hindrance(one)))
+            }
+            None => unknown.push(interface.as_str()),
         }
-    });
-    Vec::from_iter(explained).join(", and ")
+    }
+    if !unknown.is_empty() {
+        let hint = match unknown.iter().any(|id| id.starts_with("wasi:blobstore/")) {
+            true => " (Manes includes one with uses = \"blobstore\")",
+            false => "",
+        };
+        explained.push(format!(
+            "{}, which no capability provides{hint}",
+            unknown.join(", ")
+        ));
+    }
+    explained.join(", and ")
 }
 
 fn hindrance(capability: &CapabilityView) -> String {
@@ -58,7 +71,7 @@ pub fn at_start(
     manifest: &Manifest,
     components: &BTreeMap<String, Arc<CompiledComponent>>,
 ) -> Vec<String> {
-    let missing = |name: &str, capabilities: &[CapabilityView]| -> Option<Vec<String>> {
+    let missing = |name: &str, capabilities: &[CapabilityView], is_awaited: bool| {
         let part = GrantedComponent {
             name,
             loaded: components.get(name)?,
@@ -72,8 +85,8 @@ pub fn at_start(
         };
         let needed = part
             .granted_imports()
-            .filter(|id| deploy::waits_for(part.config, id));
-        Some(needed.filter(is_missing).collect())
+            .filter(|id| deploy::waits_for(part.config, id) == is_awaited);
+        Some(Vec::from_iter(needed.filter(is_missing)))
     };
     let mut capabilities = Vec::from_iter(manifest.capability.iter().map(|(name, section)| {
         let exports = components.get(name).map(|loaded| loaded.exports.keys());
@@ -88,14 +101,16 @@ pub fn at_start(
     for _ in 0..capabilities.len() {
         let before = capabilities.clone();
         for one in &mut capabilities {
-            one.waits_for = missing(&one.name, &before).unwrap_or_default();
+            one.waits_for = missing(&one.name, &before, true).unwrap_or_default();
         }
     }
     let mut lines = Vec::new();
     for name in components.keys() {
-        let waits_for = missing(name, &capabilities).filter(|all| !all.is_empty());
-        let why = waits_for.map(|all| explain(&all, &capabilities));
-        lines.extend(why.map(|why| format!("{name} waits for {why}")));
+        for (is_awaited, verb) in [(true, "waits for"), (false, "fails if it calls")] {
+            let lacked = missing(name, &capabilities, is_awaited).filter(|all| !all.is_empty());
+            let why = lacked.map(|all| explain(&all, &capabilities));
+            lines.extend(why.map(|why| format!("{name} {verb} {why}")));
+        }
     }
     let is_absent = |one: &&CapabilityView| one.state == UNLOADED || !one.waits_for.is_empty();
     for one in capabilities.iter().filter(is_absent) {

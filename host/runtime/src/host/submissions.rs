@@ -4,7 +4,7 @@
 use super::{HostError, Submission, SubmissionReceipt};
 use crate::activation::HostContext;
 use crate::activation::memory_writer::MemoryWriter;
-use manes_engine::content::event::{Event, USER};
+use manes_engine::content::event::{Event, NATS_SECTION, USER};
 use manes_engine::journal::MemoryChange;
 use manes_format::ids::{EventKey, LedgerId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
@@ -25,8 +25,14 @@ pub(crate) fn event_key(
     user: Option<UserId>,
     id: &str,
 ) -> EventKey {
+    let user = user.filter(|_| has_ids_per_user(submitter));
     let user = user.map(|user| user.to_string());
     EventKey::external(ledger, submitter, user.as_deref().unwrap_or(submitter), id)
+}
+
+/// A message of a stream stays the same event if its user is forgotten, or if its section names another header.
+fn has_ids_per_user(submitter: &str) -> bool {
+    !submitter.starts_with(NATS_SECTION)
 }
 
 /// Events that are being appended, by key. A second submission of the same event waits for the
@@ -148,7 +154,9 @@ pub(super) async fn position(
     submission: &Submission,
 ) -> Result<Option<u64>, HostError> {
     let mut user = None;
-    if let Some(name) = submission.content.extensions.get(USER) {
+    if let Some(name) = submission.content.extensions.get(USER)
+        && has_ids_per_user(&submission.submitter)
+    {
         let Some(known) = context.memory.entries().await?.user(name)? else {
             return Ok(None);
         };

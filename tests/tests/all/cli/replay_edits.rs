@@ -54,9 +54,9 @@ fn a_new_log_line_leaves_the_readings_of_the_clock_where_they_were() {
     let flow = record(&desk, &steps([&pad, &pad], [&pad, &pad]), 0);
     let new = line("new");
     for (edit, code, shifted) in [
-        (steps([&stamp, &new], [&pad, &pad]), 0, json!(null)),
-        (steps([&stamp, &new], [&stamp, &print]), 0, json!(null)),
-        (steps([&new, &pad], [&print, &pad]), 0, json!(null)),
+        (steps([&stamp, &new], [&pad, &pad]), 0, json!([])),
+        (steps([&stamp, &new], [&stamp, &print]), 0, json!([])),
+        (steps([&new, &pad], [&print, &pad]), 0, json!([])),
         (
             steps([&pad, &pad], [&stamp, &pad]),
             4,

@@ -137,7 +137,7 @@ fn each_partition_gets_its_share_once() {
 /// divide or refuse it.
 #[test]
 fn each_top_level_key_has_a_decision() {
-    let divided_or_checked = "agent budget capability mcp model openapi partitions role schedule sign_in workflow workspace";
+    let divided_or_checked = "agent budget capability mcp model nats openapi partitions role schedule sign_in workflow workspace";
     let equal_everywhere = "chat cloudevents code documents expose flow keep_alive ledger memory notify packed people restrict results \
                             retain retain_threads retry_for secret strict_rules unstreamed webhook";
     let schema: Value = serde_json::from_str(&SCHEMA).unwrap();

@@ -52,6 +52,7 @@ fn every_example_replays_without_its_models_tools_and_files() {
                 "embed",
                 "hot-load",
                 "langgraph",
+                "orders",
                 "polyglot",
                 "support",
             ]

@@ -120,6 +120,9 @@ fn chosen_headers_pass_and_only_a_section_lets_a_message_name_a_user() {
         letters.contains("lacks the header X-User") && letters.contains("its header X-Tenant"),
         "{letters}"
     );
+    client.publish_with(&[("tracestate", &"x".repeat(70_000))], "shop.a", REPORT);
+    let letters = json!(listed(&desk, "dead", 3)).to_string();
+    assert!(letters.contains("accepts only 65535 bytes"), "{letters}");
 }
 
 #[test]
@@ -140,6 +143,12 @@ fn an_own_output_that_comes_back_is_a_dead_letter() {
         manes(&desk(&server, &named), "up").refuses(2, &["their own output"]);
     }
     let desk = desk(&server, &format!("{input}{output}"));
+    assert!(
+        manes(&desk, "doctor")
+            .ok()
+            .stdout
+            .contains("also stores the messages of [nats.out.back]")
+    );
     let _up = desk.up();
     server.client().publish("orders.placed", REPORT);
     let letters = json!(listed(&desk, "dead", 1)).to_string();
@@ -262,6 +271,16 @@ fn credentials_go_only_to_a_named_server_and_a_refusal_is_reported() {
             .stderr
             .contains("only to the server in NATS_URL")
     );
+    // A client would connect to the first of these hosts.
+    let (url, text) = (
+        server.ledger("", ""),
+        std::fs::read_to_string(desk.manifest()).unwrap(),
+    );
+    let mixed = format!("nats://127.0.0.1:1#@{}", url.trim_start_matches("nats://"));
+    desk.write_manifest(&text.replace(&url, &mixed));
+    up().env("NATS_URL", &url)
+        .refuses(2, &["is not an address"]);
+    desk.write_manifest(&text);
     let named = Up::ready(up().env("NATS_URL", server.ledger("", "")));
     manes(&desk, "run a.do").arg(REPORT).ok();
     for refusal in ["Violation for Subscription", "Violation for Publish"] {
@@ -301,4 +320,80 @@ fn a_section_that_cannot_work_is_refused() {
             .env("NATS_URL", "")
             .refuses(2, &[why]);
     }
+}
+
+#[test]
+fn a_stream_that_is_read_again_brings_back_no_forgotten_user() {
+    let server = NatsServer::start("");
+    create(&server, &json!({ "name": "JOBS", "subjects": ["a.do"] }));
+    let desk = desk(&server, "[nats.in.jobs]\nstream = 'JOBS'\nuser = 'X-C'");
+    let mut client = server.client();
+    client.publish_with(&[("X-C", "ada")], "a.do", "[]");
+    let up = desk.up();
+    listed(&desk, "flows", 1);
+    until("the end of the flow", || {
+        manes(&desk, "flows --status open")
+            .json()
+            .as_array()?
+            .is_empty()
+            .then_some(())
+    });
+    manes(&desk, "forget ada --yes").ok();
+    up.terminate();
+    let consumer = client.inquire("$JS.API.CONSUMER.NAMES.JOBS")["consumers"][0].take();
+    client.inquire(&format!(
+        "$JS.API.CONSUMER.DELETE.JOBS.{}",
+        consumer.as_str().unwrap()
+    ));
+    client.publish_with(&[("X-C", "bob")], "a.do", "[]");
+    let _up = desk.up();
+    until("the flow of bob", || {
+        manes(&desk, "flows --user bob")
+            .json()
+            .as_array()?
+            .first()
+            .map(drop)
+    });
+    assert_eq!(manes(&desk, "flows --user ada").json(), json!([]));
+    let events = manes(&desk, "log --kind event").ok().stdout;
+    assert_eq!(events.matches("a.do").count(), 2, "{events}");
+}
+
+#[test]
+fn a_changed_topic_publishes_no_earlier_events() {
+    let server = NatsServer::start("");
+    let desk = desk(&server, "[nats.out.o]\ntopic = 'a.other'\nsubject = 'said'");
+    let text = std::fs::read_to_string(desk.manifest())
+        .unwrap()
+        .replace("publish = [", "publish = ['a.other', ");
+    desk.write_manifest(&text);
+    let (_up, mut heard) = (desk.up(), listener(&server, "said"));
+    let emit = |text: &str| {
+        manes(&desk, "run a.do")
+            .arg(json!([["emit", "a.out", text]]).to_string())
+            .ok()
+    };
+    emit("before");
+    desk.write_manifest(&text.replace("topic = 'a.other'", "topic = 'a.out'"));
+    assert!(manes(&desk, "apply").ok().stdout.contains("nats"));
+    emit("after");
+    assert_eq!(heard.message().payload, b"after");
+}
+
+#[test]
+fn only_the_text_of_a_trusted_section_is_evidence() {
+    let server = NatsServer::start("");
+    let sections = "[nats.in.open]\nsubject = 'open'\ntopic = 'a.do'\n[nats.in.own]\nsubject = 'own'\ntopic = 'a.do'\ntrusted = true";
+    let desk = desk(&server, sections);
+    let text = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&text.replace(
+        "publish = [\"a.out\"]",
+        "publish = ['a.out if to from event']",
+    ));
+    let _up = desk.up();
+    let emit = json!([["emit", "a.out", r#"{"to":"somebody"}"#]]).to_string();
+    server.client().publish("open", &emit);
+    listed(&desk, "flows --status failed", 1);
+    server.client().publish("own", &emit);
+    listed(&desk, "flows --status done", 1);
 }

@@ -9,7 +9,7 @@ use super::message::{MessageEvent, PRINCIPAL, fingerprint, submitter};
 use super::partitions::{self, Move};
 use super::refused;
 use manes_cluster::{IncomingEvent, IncomingEvents, ServerError, SharedLedger};
-use manes_engine::content::event::EventContent;
+use manes_engine::content::event::{EventContent, USER};
 use manes_format::ids::{hash, hex};
 use manes_policy::topic::Topic;
 use manes_runtime::host::{Host, HostError, Submission};
@@ -196,8 +196,13 @@ async fn submit(
             topic: event.topic.clone(),
             content: content.clone(),
         };
-        if tries == 0 && is_of_sender && host.has_erased_namesake(&submission).await? {
-            return Ok(Err(ERASED.to_owned()));
+        // Submitting an erased message again would bring back the name of a forgotten user.
+        let may_be_erased = is_of_sender || content.extensions.contains_key(USER);
+        if tries == 0 && may_be_erased && host.has_erased_namesake(&submission).await? {
+            return Ok(match is_of_sender {
+                true => Err(ERASED.to_owned()),
+                false => Ok(0),
+            });
         }
         match host.submit_in_order(submission).await {
             Err(HostError::Conflict { .. }) if is_of_sender => {}

@@ -2,7 +2,7 @@
 
 use crate::cluster::cloud_events::{self, ForeignEvent};
 use manes_cluster::IncomingEvent;
-use manes_engine::content::event::{EventContent, EventData, THREAD, USER};
+use manes_engine::content::event::{EventContent, EventData, NATS_SECTION, THREAD, TRUSTED, USER};
 use manes_format::ids::{hash, hex};
 use manes_runtime::host::Host;
 use manes_runtime::manifest::{NatsInput, PassedHeader};
@@ -18,7 +18,7 @@ pub(super) const SUBJECT: &str = "manessubject";
 
 /// The principal of the events from a section of `[nats]`.
 pub(super) fn submitter(section: &str) -> String {
-    format!("nats/{section}")
+    format!("{NATS_SECTION}{section}")
 }
 
 /// An id that depends on everything in a message.
@@ -58,6 +58,7 @@ impl MessageEvent {
         let named = attributes.remove(USER);
         attributes.retain(|name, _| !name.starts_with("manes"));
         attributes.insert(SUBJECT.to_owned(), event.subject().to_owned());
+        attributes.extend((input.trusted).then(|| (TRUSTED.to_owned(), "true".to_owned())));
         if event.is_stored() {
             self.id = None;
         }

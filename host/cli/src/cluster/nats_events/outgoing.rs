@@ -118,8 +118,8 @@ pub(super) async fn publish_section(
     let key = NatsOutput::position_key(name);
     let stored = entries.get(&key).map_err(ServerError::new)?;
     drop(entries);
-    let noted = stored.and_then(|entry| entry.value.parse().ok());
-    let noted = noted.ok_or_else(|| {
+    let noted = stored.and_then(|entry| NatsOutput::read_position(&entry.value));
+    let (noted, _) = noted.ok_or_else(|| {
         ServerError::new(format!(
             "the memory lacks the position {key}; restart the host"
         ))
@@ -212,9 +212,9 @@ impl Section<'_> {
     async fn note(&mut self, next: u64) -> Result<(), ServerError> {
         if next > self.noted {
             let key = NatsOutput::position_key(self.name);
-            let written = self
-                .host
-                .write_memory(key, Some(next.to_string()), None, "host");
+            let written =
+                self.host
+                    .write_memory(key, Some(self.section.position(next)), None, "host");
             written.await.map_err(ServerError::new)?;
         }
         (self.noted, self.has_sent) = (next, false);

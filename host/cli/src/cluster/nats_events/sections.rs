@@ -10,6 +10,7 @@ use manes_cluster::{
     Credentials, Problem, Publisher, ServerError, SharedAddress, SharedLedger, StreamReading,
     UserServer,
 };
+use manes_policy::topic::Pattern;
 use manes_runtime::host::Host;
 use manes_runtime::manifest::{Manifest, NatsInput, NatsOutput, NatsStart};
 use parking_lot::Mutex;
@@ -73,31 +74,56 @@ fn subjects_of(output: &NatsOutput) -> &str {
     own.map_or(output.topic.as_str(), |subject| subject.as_str())
 }
 
-/// Tries to reach the server and the stream of each section, without changing anything.
+/// Tries each section without changing anything. A success comes with a remark for the user, which may be empty.
 pub(crate) async fn try_all(
     global: &Global,
     manifest: &Manifest,
-) -> Vec<(String, Result<(), ServerError>)> {
-    let inputs = manifest.nats.inputs.iter().map(|(name, one)| {
-        let subject = one.subject.as_ref().map(|subject| subject.as_str());
-        (format!("[nats.in.{name}]"), one.stream.as_deref(), subject)
-    });
-    let outputs = (manifest.nats.outputs.iter()).map(|(name, one)| {
-        (
-            format!("[nats.out.{name}]"),
-            one.stream.as_deref(),
-            Some(subjects_of(one)),
-        )
-    });
+) -> Vec<(String, Result<&'static str, ServerError>)> {
+    let connect = || connect(global, Arc::new(manifest.clone()));
     let mut tried = Vec::new();
-    for (section, stream, subject) in Vec::from_iter(inputs.chain(outputs)) {
-        let reached = match (connect(global, Arc::new(manifest.clone())).await, stream) {
-            (Ok(server), Some(stream)) => server.check_stream(stream, subject).await,
-            (connected, _) => connected.map(drop),
+    for (name, input) in &manifest.nats.inputs {
+        let reached = async { try_input(&connect().await?, manifest, input).await };
+        tried.push((format!("[nats.in.{name}]"), reached.await));
+    }
+    for (name, output) in &manifest.nats.outputs {
+        let reached = async {
+            let server = connect().await?;
+            if let Some(stream) = &output.stream {
+                server.describe(stream, Some(subjects_of(output))).await?;
+            }
+            Ok("")
         };
-        tried.push((section, reached));
+        tried.push((format!("[nats.out.{name}]"), reached.await));
     }
     tried
+}
+
+async fn try_input(
+    server: &UserServer,
+    manifest: &Manifest,
+    input: &NatsInput,
+) -> Result<&'static str, ServerError> {
+    let subject = input.subject.as_ref().map(|subject| subject.as_str());
+    let Some(stream) = &input.stream else {
+        let subscribed = server.subscribe(subject.unwrap_or_default()).await;
+        return subscribed.map(|_| "");
+    };
+    let (stored, is_queue) = server.describe(stream, subject).await?;
+    // The check of the manifest has compared only the subjects that the sections name.
+    let stored = stored.iter().filter(|_| subject.is_none());
+    let stored: Vec<Pattern> = stored.filter_map(|one| one.parse().ok()).collect();
+    for (name, output) in &manifest.nats.outputs {
+        let written = subjects_of(output).parse();
+        if written.is_ok_and(|written| stored.iter().any(|one| one.overlaps(&written))) {
+            return Err(ServerError::new(format!(
+                "the stream {stream} also stores the messages of [nats.out.{name}], which would become dead letters; add a `subject` that leaves them out"
+            )));
+        }
+    }
+    Ok(match is_queue {
+        true => ", and takes its messages out of a work queue, so that no other program gets them",
+        false => "",
+    })
 }
 
 /// Exchanges events for the sections of the active manifest. `starting` is dropped when each input has tried to connect.

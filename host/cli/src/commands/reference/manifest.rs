@@ -50,6 +50,9 @@ pub(super) fn page() -> anyhow::Result<String> {
         ("people", "`[people.NAME]`"),
         ("notify", "`[notify.GROUP]`"),
         ("webhook", "`[webhook.NAME]`"),
+        ("nats", "`[nats]`"),
+        ("in", "`[nats.in.NAME]`"),
+        ("out", "`[nats.out.NAME]`"),
         ("sign_in", "`[sign_in.NAME]`"),
         ("chat", "`[chat]`"),
         ("schedule", "`[schedule.NAME]`"),
@@ -67,7 +70,8 @@ pub(super) fn page() -> anyhow::Result<String> {
         let section = match name {
             "step" => &top["workflow"]["additionalProperties"]["properties"]["steps"]["items"],
             "native" | "outside" => &top["agent"]["additionalProperties"]["properties"][name],
-            "chat" | "code" | "memory" => &top[name],
+            "in" | "out" => &top["nats"]["properties"][name]["additionalProperties"],
+            "chat" | "code" | "memory" | "nats" => &top[name],
             _ => &top[name]["additionalProperties"],
         };
         let about = top[name]["description"].as_str().unwrap_or_default();

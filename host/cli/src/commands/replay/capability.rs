@@ -5,6 +5,7 @@ use crate::exit::usage;
 use crate::{build, context};
 use anyhow::Context as _;
 use manes_api::{ReplayReply, SkippedAttempt};
+use manes_engine::provider::is_capability;
 use manes_ledger::records::Records;
 use manes_runtime::attempt_record::AttemptRecord;
 use manes_runtime::replay::Replayer;
@@ -29,10 +30,11 @@ pub(super) async fn replay(
         replayer = replayer.with_current(manifest);
     }
     if let Some(bytes) = component {
-        replayer = replayer.with_capability(&bytes)?;
+        let replaced = replayer.with_capability(&bytes);
+        replayer = replaced.with_context(|| format!("the component cannot replace {name}"))?;
     }
     let mut reply = ReplayReply::default();
-    for attempt in attempts {
+    for attempt in attempts.iter().filter(|_| is_capability(name)) {
         match replayer.replay_capability(records, attempt, name).await {
             Ok(reports) => reply.reports.extend(reports),
             Err(error) => {

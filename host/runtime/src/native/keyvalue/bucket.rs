@@ -1,4 +1,4 @@
-//! A bucket: the entries `agents/OWNER/keyvalue/BUCKET/KEY` of the memory, or `shared/keyvalue/BUCKET/KEY`.
+//! A bucket: the entries `agents/OWNER/keyvalue/BUCKET/KEY` of the memory, or `agents/~/keyvalue/BUCKET/KEY`.
 
 use crate::activation::memory_writer::MemoryWriter;
 use base64::Engine as _;
@@ -32,10 +32,9 @@ impl Bucket {
         is_shared: bool,
     ) -> Result<Self, MemoryError> {
         let name = utf8_percent_encode(name, RESERVED);
-        let prefix = match is_shared {
-            true => format!("shared/keyvalue/{name}/"),
-            false => format!("agents/{owner}/keyvalue/{name}/"),
-        };
+        // No agent can be named `~`, so no grant of the memory reaches a shared bucket.
+        let place = if is_shared { "~" } else { owner };
+        let prefix = format!("agents/{place}/keyvalue/{name}/");
         check_change(&prefix, None)?;
         Ok(Self {
             writer,
