@@ -8,6 +8,7 @@ use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
 use crate::call_path::CallPath;
 use crate::content::event::bindings::Agent;
 use crate::content::event::{Draft, Event, EventContent, EventData, Payload, WitFailure};
+use crate::content::http::{STREAM_SETTING, response_topic};
 use crate::content::{messaging, native};
 use crate::deploy::Deployment;
 use crate::journal::Journal;
@@ -403,7 +404,10 @@ async fn call_export(
     event: &Event,
 ) -> wasmtime::Result<Result<Vec<Draft>, WitFailure>> {
     let agent = match (deployment.server(), &deployment.component.agent) {
-        (Some(server), _) => return Box::pin(server.handle(store, instance, event)).await,
+        (Some(server), _) => {
+            let may_stream = may_stream(deployment, event, &store.data().call_path);
+            return Box::pin(server.handle(store, instance, event, may_stream)).await;
+        }
         (None, Some(agent)) => agent.load(&mut *store, instance),
         (None, None) => Agent::new(&mut *store, instance),
     };
@@ -412,6 +416,21 @@ async fn call_export(
         .manes_agent_handler()
         .call_handle(store, &event.to_wit())
         .await
+}
+
+/// True if the section asks for streaming, and no rule has to see the whole response first.
+fn may_stream(deployment: &Deployment, event: &Event, path: &CallPath) -> bool {
+    deployment.config.contains_key(STREAM_SETTING) && {
+        let facts = CallFacts::event(&response_topic(&event.topic), b"null");
+        let effect = Effect::Write;
+        !deployment.grants.need_arguments(&facts)
+            && matches!(
+                deployment
+                    .grants
+                    .decide(&Classification { effect, facts }, &path.evidence()),
+                Decision::Allow { .. }
+            )
+    }
 }
 
 /// True if the started calls have no part in this end of the guest: the attempt goes on without it, or a replay has

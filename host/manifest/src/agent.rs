@@ -98,6 +98,9 @@ pub struct AgentSection {
     /// on TOPIC.done, and `attempts` is 1 unless you set it.
     #[serde(default)]
     pub serve: bool,
+    /// With `serve`, the front door [sends a response in pieces](http.md#stream-a-response) while the component is still running.
+    #[serde(default)]
+    pub stream: bool,
     /// Serves [`wasmcloud:messaging`](other-hosts.md#messaging) with events. The component's handler gets the events of `subscribe`,
     /// and answers on NAME.done. Its other messages need a grant in `publish`.
     #[serde(default)]
@@ -216,6 +219,7 @@ impl AgentSection {
             args: None,
             route: None,
             serve: false,
+            stream: false,
             messaging: false,
             optional_capabilities: Vec::new(),
             buckets: Vec::new(),

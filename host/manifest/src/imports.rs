@@ -2,6 +2,7 @@
 //! contains its whole meaning.
 
 use crate::{AgentSection, BLOBSTORE_COMPONENT, CapabilitySection, Invalid, Manifest, add_result};
+use manes_engine::content::http::STREAM_SETTING;
 use manes_engine::content::messaging;
 use manes_engine::deploy::{BUCKETS_SETTING, OPTIONAL_SETTING};
 use manes_engine::provider::ComponentConfig;
@@ -19,6 +20,11 @@ impl Manifest {
                 take(&mut agent.buckets),
             );
             add_lists(lists, &mut agent.capabilities, &mut agent.config).map_err(at)?;
+            if take(&mut agent.stream) {
+                agent
+                    .add_of_server("stream", STREAM_SETTING, "true")
+                    .map_err(at)?;
+            }
             if take(&mut agent.messaging) {
                 agent.add_messaging(name).map_err(at)?;
                 add_result(&mut self.results, name);
@@ -60,6 +66,22 @@ fn add_lists(
 impl AgentSection {
     pub(super) fn has_messaging(&self) -> bool {
         self.config.contains_key(messaging::SETTING)
+    }
+
+    fn add_of_server(
+        &mut self,
+        key: &'static str,
+        setting: &str,
+        value: &str,
+    ) -> Result<(), Invalid> {
+        if !self.serve {
+            return Err(Invalid::key(
+                key,
+                format!("`{key}` is for a component with `serve = true`"),
+            ));
+        }
+        Arc::make_mut(&mut self.config).insert(setting.to_owned(), value.to_owned());
+        Ok(())
     }
 
     fn add_messaging(&mut self, name: &str) -> Result<(), Invalid> {

@@ -5,7 +5,7 @@ pub(crate) mod setting;
 
 use self::setting::{PROGRAM_SETTING, ProgramSetting};
 use super::{AgentSection, Invalid, Manifest, ModelSection, add_result, dotenv};
-use manes_engine::content::http::SERVE_SETTING;
+use manes_engine::content::http::{SERVE_SETTING, STREAM_SETTING};
 use manes_engine::content::own;
 use manes_engine::deploy::VARIABLE_SETTINGS;
 use manes_engine::limits::LimitKey;
@@ -192,7 +192,8 @@ impl Manifest {
             let limits = ["agent", "role", "workflow"]
                 .iter()
                 .find_map(|kind| written?.get(kind)?.get(name)?.get("limits"));
-            let has_calls = !agent.models.is_empty() || !agent.tools.is_empty();
+            let streams = agent.stream || agent.config.contains_key(STREAM_SETTING);
+            let has_calls = streams || !agent.models.is_empty() || !agent.tools.is_empty();
             let renews = |limit: LimitKey| {
                 has_calls && limits.and_then(|limits| limits.get(limit.key())).is_none()
             };

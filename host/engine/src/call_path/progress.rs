@@ -2,7 +2,9 @@
 //! at the same calls.
 
 use super::call::CallPath;
+use crate::interface::InterfaceFunction;
 use crate::limits::{RENEWALS_MAX, Renewed};
+use manes_format::value::Value;
 
 #[derive(Debug, Default)]
 pub(super) struct Progress {
@@ -22,9 +24,23 @@ impl CallPath {
     /// Notes a new result of a model or tool.
     pub(super) fn note_progress(&mut self) {
         self.progress.renewals += 1;
-        if self.progress.renewals > RENEWALS_MAX {
-            return;
+        if self.progress.renewals <= RENEWALS_MAX {
+            self.renew();
         }
+    }
+
+    /// Records a piece of a response, and passes it to the ledger. Each one is progress, because `recorded_mib` bounds their number.
+    pub(crate) async fn pass_piece(
+        &mut self,
+        function: &InterfaceFunction,
+        piece: Value,
+    ) -> wasmtime::Result<()> {
+        self.call(function, vec![piece]).await?;
+        self.renew();
+        Ok(self.journal.pass_on_in_turn().await?)
+    }
+
+    fn renew(&mut self) {
         let Renewed {
             fuel,
             deadline,

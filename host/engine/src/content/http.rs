@@ -8,6 +8,14 @@ use serde::{Deserialize, Serialize};
 pub const INCOMING_HANDLER: &str = "wasi:http/incoming-handler@0.2";
 /// The setting of an agent that is called through this interface.
 pub const SERVE_SETTING: &str = "manes.serve";
+/// The setting of a server whose responses may leave in pieces.
+pub const STREAM_SETTING: &str = "manes.stream";
+/// The interface of the calls that record a streamed response. The host makes them for a server.
+pub const RESPONSE: &str = "manes:agent/response@0.1";
+/// Its function that takes the JSON of a [`Response`] without a body.
+pub const HEAD: &str = "head";
+/// Its function that takes the next bytes of the body.
+pub const PIECE: &str = "piece";
 /// The largest body of a request. In base64 and with its head, it still fits into an event.
 pub const REQUEST_BODY_BYTES_MAX: usize = 700 << 10;
 /// The header in which a server learns the user of its flow. Only the host sets it.
@@ -36,6 +44,9 @@ pub struct Request {
     pub authority: String,
     pub headers: Vec<(String, Octets)>,
     pub body: Octets,
+    /// True if the sender takes the response in pieces.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stream: bool,
 }
 
 impl Default for Request {
@@ -47,6 +58,7 @@ impl Default for Request {
             authority: "localhost".to_owned(),
             headers: Vec::new(),
             body: Octets::default(),
+            stream: false,
         }
     }
 }
@@ -56,7 +68,12 @@ impl Default for Request {
 pub struct Response {
     pub status: u16,
     pub headers: Vec<(String, Octets)>,
-    pub body: Octets,
+    /// `None` if only the pieces contain it, because it is too large for an event.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub body: Option<Octets>,
+    /// The size of such a body.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub length: Option<u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trailers: Vec<(String, Octets)>,
 }

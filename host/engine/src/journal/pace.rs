@@ -86,6 +86,13 @@ impl Journal {
         }
     }
 
+    /// Passes the collected records to the ledger as soon as the earlier ones are durable.
+    pub(crate) async fn pass_on_in_turn(&self) -> Result<(), AbortReason> {
+        self.settle().await?;
+        self.submit();
+        Ok(())
+    }
+
     /// Waits until the records that were passed to the ledger are durable.
     ///
     /// # Errors

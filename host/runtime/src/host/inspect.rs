@@ -198,7 +198,7 @@ fn manifest(
     } else if role == "agent" {
         out += &text::list("subscribe", &[name]);
         if loaded.export(INCOMING_HANDLER).is_some() {
-            out += "serve = true\n";
+            out += "serve = true\nstream = true\n";
         }
     }
     let sends_messages = role == "agent" && loaded.imports.contains_key(messaging::CONSUMER);

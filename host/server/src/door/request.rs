@@ -6,6 +6,7 @@ use super::sign_in::{Issuers, SignedIn};
 use crate::connection::{REQUEST_BYTES_MAX, call};
 use crate::dashboard::{self, SignIn};
 use crate::error::RouteError;
+use crate::handlers::served::BreaksOff;
 use crate::handlers::{served, webhooks};
 use crate::principal::Principal;
 use crate::runs::Dialect;
@@ -166,13 +167,18 @@ impl Entrance {
             .headers
             .get(header::CONTENT_TYPE)
             .is_some_and(|kind| kind == "text/event-stream");
+        let breaks_off = head.extensions.get::<BreaksOff>().is_some();
         let rest = (
             body.into_data_stream().take_until(ended),
             (open, place, memory),
         );
         let parts = stream::unfold(rest, move |(mut parts, held)| async move {
             let part = parts.next().await.or_else(|| {
-                let dialect = parts.take_result().and(dialect).filter(|_| is_stream)?;
+                parts.take_result()?;
+                if breaks_off {
+                    return Some(Err(axum::Error::new(ENDED)));
+                }
+                let dialect = dialect.filter(|_| is_stream)?;
                 Some(Ok(dialect.error_frame(&unauthenticated(ENDED).0).into()))
             });
             Some((part?, (parts, held)))

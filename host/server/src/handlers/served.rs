@@ -1,11 +1,13 @@
 //! `/v1/http/TOPIC/…`: a request becomes the event of a `wasi:http` component, and the event that it emits becomes the response.
 
+mod pieces;
 mod request;
 mod response;
 
 pub(crate) use request::{
     CREDENTIALS, TokenFollowsRedirects, remove_credentials, remove_headers_with,
 };
+pub(crate) use response::BreaksOff;
 
 use crate::error::RouteError;
 use crate::handlers::events::{self, Submitted};
@@ -16,14 +18,15 @@ use axum::extract::{Request, State};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
-use http::StatusCode;
+use http::{StatusCode, Version};
 use manes_api::{ErrorCode, SubmitRequest};
 use manes_engine::content::event::Event;
-use manes_engine::content::http::{self as content, response_topic};
+use manes_engine::content::http::{self as content, STREAM_SETTING, response_topic};
 use manes_policy::topic::Topic;
 use manes_runtime::host::lacks;
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
+use pieces::{Attempt, Pieces};
 use request::Address;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -60,6 +63,9 @@ async fn serve(
     client.check(&format!("submit events on {topic}"), |scopes| {
         scopes.has_topic(topic)
     })?;
+    let server = server(&state.host.manifest(), topic);
+    // In HTTP/1.0, a client cannot tell a broken connection from the end of a body.
+    let streams = matches!(server, Ok((_, true))) && head.version >= Version::HTTP_11;
     let event = SubmitRequest {
         id: events::idempotency_key(&head.headers)?,
         topic: topic.to_string(),
@@ -67,10 +73,10 @@ async fn serve(
         user: None,
         thread: None,
         content_type: "application/json".to_owned(),
-        data: request::data(&address, &head, body).await?,
+        data: request::data(&address, &head, body, streams).await?,
         wait_ms: None,
     };
-    let agent = server(&state.host.manifest(), topic)?;
+    let (agent, _) = server?;
     let waits_for = state.host.waits_for(&agent).await;
     if !waits_for.is_empty() {
         let why = lacks::explain(&waits_for, &state.host.capabilities().await);
@@ -81,6 +87,7 @@ async fn serve(
         Some(_) => "a request with the same Idempotency-Key waits for it again",
         None => "GET /v1/flows/FLOW shows its response later",
     };
+    let is_repeatable = event.id.is_some();
     let submitted = events::record(&state.host, &client, event).await?;
     let (host, receipt) = (&state.host, submitted.receipt);
     let unfinished = |why: &str| {
@@ -103,8 +110,13 @@ async fn serve(
             pause += pause / 2;
         }
     };
+    let pieces = || Pieces::new(state.clone(), client.clone(), receipt, agent.clone());
     let answer = async {
         let open = tokio::select! {
+            begun = async { pieces().begun().await }, if streams => {
+                let (response, pieces) = begun?;
+                return response::for_client(response, Some(pieces.body(!is_repeatable)), &address, &head);
+            }
             ended = host.flow_ended(&receipt) => ended.map(|()| None)?,
             () = early, if has_listeners(&submitted, topic) => None,
             Ok(()) = host.flow_needs_answer(&receipt) => Some("waits for people"),
@@ -112,19 +124,28 @@ async fn serve(
         };
         match (look().await, open) {
             (Err(_), Some(why)) => Ok(unfinished(why)),
-            (response, _) => response::for_client(response?, &address, &head),
+            (emitted, _) => {
+                let (response, attempt) = emitted?;
+                let pieces = response
+                    .body
+                    .is_none()
+                    .then(|| pieces().of(attempt).body(false));
+                response::for_client(response, pieces, &address, &head)
+            }
         }
     };
     Ok(([("manes-flow", receipt.flow.to_string())], answer.await).into_response())
 }
 
-/// The name of the agent that serves a topic.
-fn server(manifest: &Manifest, topic: &Topic) -> Result<String, RouteError> {
+/// The name of the agent that serves a topic, and whether it streams.
+fn server(manifest: &Manifest, topic: &Topic) -> Result<(String, bool), RouteError> {
     let mut servers = manifest.agent.iter().filter(|(_, agent)| {
         agent.serve && agent.subscribe.iter().any(|pattern| pattern.matches(topic))
     });
     match (servers.next(), servers.next()) {
-        (Some((name, _)), None) => Ok(name.clone()),
+        (Some((name, agent)), None) => {
+            Ok((name.clone(), agent.config.contains_key(STREAM_SETTING)))
+        }
         (Some((one, _)), Some((other, _))) => Err(RouteError::new(
             ErrorCode::Failed,
             format!("both {one} and {other} serve {topic}; give each its own topic"),
@@ -146,13 +167,13 @@ fn has_listeners(submitted: &Submitted, topic: &Topic) -> bool {
     })
 }
 
-/// The response among the durable records of a flow.
+/// The response among the durable records of a flow, and the attempt that has emitted it.
 async fn emitted(
     state: &HostState,
     submitted: &Submitted,
     agent: &str,
     topic: &Topic,
-) -> Result<content::Response, RouteError> {
+) -> Result<(content::Response, Attempt), RouteError> {
     let topic = response_topic(topic.as_ref());
     let (receipt, known, agent) = (submitted.receipt, submitted.known.clone(), agent.to_owned());
     let read = move |ledger: &_| {
@@ -164,11 +185,12 @@ async fn emitted(
             attempt.agent() == agent && attempt.start.envelope.event == Some(receipt.key)
         });
         let response = attempts
-            .flat_map(|attempt| &attempt.emitted)
-            .find_map(|entry| {
+            .flat_map(|attempt| attempt.emitted.iter().map(move |entry| (attempt, entry)))
+            .find_map(|(attempt, entry)| {
                 let event = Event::from_record(&entry.envelope, entry.body.as_deref()?)
                     .filter(|event| event.topic == topic)?;
-                serde_json::from_slice(event.content.data.as_bytes()).ok()
+                let response = serde_json::from_slice(event.content.data.as_bytes()).ok()?;
+                Some((response, pieces::attempt_of(&attempt.start.envelope)))
             });
         let why = || {
             query::view(receipt.flow, &record)

@@ -211,6 +211,8 @@ impl BaseInstance {
                 BaseResource::Network,
             ))),
             "manes:agent/log" => Ok(self.log(args)),
+            // The front door reads these calls from the record.
+            "manes:agent/response" => Ok(None),
             "manes:agent/context" => self.context(function, args),
             interface if is_draft(interface) => self.draft(function, args),
             _ => Err(unknown(function)),

@@ -2,10 +2,10 @@
 
 use super::contract;
 use crate::content::event::{Draft, Event, Payload, WitFailure};
-use crate::content::http::{INCOMING_HANDLER, response_topic};
+use crate::content::http::{INCOMING_HANDLER, RESPONSE, response_topic};
 use crate::interface::Interface;
 use crate::sandbox::engine::WasmEngine;
-use crate::sandbox::exchange::{Exchange, NEEDED};
+use crate::sandbox::exchange::{Exchange, NEEDED, response_interface};
 use crate::sandbox::interpose::ResourceTypes;
 use crate::sandbox::store_data::StoreData;
 use manes_policy::host_package::HostAccess;
@@ -35,6 +35,7 @@ impl Server {
             .flat_map(|access| contract::interfaces(wasm, access));
         let mut callable = imports.clone();
         callable.extend(of_host.filter(|(id, _)| NEEDED.contains(&id.as_str())));
+        callable.insert(RESPONSE.to_owned(), response_interface());
         Some(Self {
             handle: component.get_export_index(Some(&interface), "handle")?,
             resources,
@@ -48,10 +49,12 @@ impl Server {
         store: &mut Store<StoreData>,
         instance: &Instance,
         event: &Event,
+        may_stream: bool,
     ) -> Result<Result<Vec<Draft>, WitFailure>> {
         let path = &store.data().call_path;
         let (exchange, handles) = match Exchange::new(
             event,
+            may_stream,
             path.limits().clone(),
             path.section(),
             self.callable.clone(),
@@ -67,12 +70,15 @@ impl Server {
         handle
             .call_async(&mut *store, (request?, outparam?))
             .await?;
-        let exchange = store
+        let mut exchange = store
             .data_mut()
             .exchange
             .take()
             .ok_or_else(|| format_err!("the exchange is missing"))?;
-        Ok(match exchange.response() {
+        exchange
+            .record_rest(&mut store.data_mut().call_path)
+            .await?;
+        Ok(match exchange.response(false) {
             Ok(response) => Ok(vec![Draft {
                 topic: response_topic(&event.topic),
                 content_type: "application/json".to_owned(),

@@ -6,6 +6,7 @@
 use super::{Answer, Exchange, fields, misuse, own};
 use crate::abort::AbortReason;
 use crate::call_path::CallPath;
+use crate::content::http::RESPONSE;
 use crate::interface::{InterfaceFunction, find_function};
 use crate::provider::EXCHANGE;
 use manes_format::value::Value;
@@ -40,6 +41,7 @@ impl Exchange {
         let name = function.id.name.as_str();
         let is_own = args.first().and_then(own).is_some();
         match (function.id.interface.as_str(), name, args.as_mut_slice()) {
+            (RESPONSE, ..) => return Err(misuse(RESPONSE).into()),
             (TYPES, "[constructor]fields" | FROM_LIST, _) => return Ok(self.answer(name, &args)?),
             (TYPES, "[constructor]outgoing-response", [headers]) => {
                 self.move_fields(path, headers, true).await?
@@ -73,8 +75,15 @@ impl Exchange {
         args: Vec<Value>,
     ) -> Result<Option<Value>> {
         match self.answer_own(&function.id, &args) {
-            Some(answer) => Ok(answer?),
-            None => path.call(function, args).await,
+            Some(answer) => {
+                let answer = answer?;
+                self.after_write(path).await?;
+                Ok(answer)
+            }
+            None => {
+                self.before_call(path, &function.id).await?;
+                path.call(function, args).await
+            }
         }
     }
 

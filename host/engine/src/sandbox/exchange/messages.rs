@@ -3,7 +3,7 @@
 use super::fields::{self, Entries, Fields};
 use super::{Answer, BodyState, Draft, Exchange, Resource, misuse, own};
 use crate::abort::AbortReason;
-use crate::content::http::{Octets, Response, fields_bytes};
+use crate::content::http::{Response, fields_bytes};
 use crate::limits::LimitKey;
 use manes_format::value::Value;
 use std::mem::replace;
@@ -54,12 +54,15 @@ impl Exchange {
                 let response = Response {
                     status: 200,
                     headers,
-                    body: Octets::default(),
+                    body: None,
+                    length: None,
                     trailers: Entries::new(),
                 };
                 self.drafts.push(Draft {
                     response,
                     body: BodyState::Untaken,
+                    bytes: Vec::new(),
+                    discarded: 0,
                 });
                 self.open(Resource::Response {
                     draft: self.drafts.len() - 1,
@@ -138,7 +141,7 @@ impl Exchange {
         method: &str,
         args: &[Value],
     ) -> Result<Value, AbortReason> {
-        let Draft { response, body } = self.draft(draft)?;
+        let Draft { response, body, .. } = self.draft(draft)?;
         Ok(match (method, args) {
             ("status-code", []) => Value::U16(response.status),
             ("set-status-code", [Value::U16(status @ 100..1000)]) => {
@@ -216,16 +219,13 @@ impl Exchange {
             }
             [] => {}
             [Value::Bytes(bytes)] => {
-                self.count_written(bytes.len())?;
-                self.draft(draft)?.response.body.0.extend_from_slice(bytes);
+                self.count_body(draft, bytes.len())?;
+                self.draft(draft)?.bytes.extend_from_slice(bytes);
             }
             [Value::U64(zeroes)] => {
-                self.count_written(length(*zeroes))?;
-                self.draft(draft)?
-                    .response
-                    .body
-                    .0
-                    .extend(std::iter::repeat_n(0, length(*zeroes)));
+                self.count_body(draft, length(*zeroes))?;
+                let zeroes = std::iter::repeat_n(0, length(*zeroes));
+                self.draft(draft)?.bytes.extend(zeroes);
             }
             _ => return Err(misuse(method)),
         }
@@ -241,7 +241,7 @@ impl Exchange {
         let is_head = self.request.method == "HEAD";
         let draft = self.draft(draft)?;
         (draft.body, draft.response.trailers) = (BodyState::Finished, trailers);
-        let length = draft.response.body.0.len();
+        let length = draft.length();
         Ok(match draft.announced_length() {
             Some(announced) if announced != length && !is_head && draft.response.status != 304 => {
                 Value::err(Some(case(
@@ -312,6 +312,16 @@ impl Exchange {
                     advice: limit.advice(&self.section, max, used),
                 });
             }
+        }
+        Ok(())
+    }
+
+    /// A body that is streamed can grow beyond the limit, so only each write has to fit.
+    fn count_body(&mut self, draft: usize, bytes: usize) -> Result<(), AbortReason> {
+        let before = self.written;
+        self.count_written(bytes)?;
+        if self.streamed() == Some(draft) {
+            self.written = before;
         }
         Ok(())
     }

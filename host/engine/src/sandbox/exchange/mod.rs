@@ -11,8 +11,10 @@
 mod crossing;
 mod fields;
 mod messages;
+mod pieces;
 
 pub(crate) use crossing::NEEDED;
+pub(crate) use pieces::interface as response_interface;
 
 use crate::abort::AbortReason;
 use crate::content::event::Event;
@@ -45,6 +47,8 @@ pub(crate) struct Exchange {
     copied: u64,
     /// The size of all drafts.
     written: usize,
+    /// Present if the response may leave in pieces.
+    stream: Option<pieces::Stream>,
     limits: Limits,
     section: String,
     /// The functions that are called for the guest.
@@ -85,8 +89,12 @@ impl Resource {
 
 #[derive(Debug)]
 struct Draft {
+    /// Its body is still in `bytes`.
     response: Response,
     body: BodyState,
+    bytes: Vec<u8>,
+    /// The number of bytes before those, which only the pieces contain.
+    discarded: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,6 +107,10 @@ enum BodyState {
 }
 
 impl Draft {
+    const fn length(&self) -> usize {
+        self.discarded + self.bytes.len()
+    }
+
     fn announced_length(&self) -> Option<usize> {
         let (_, Octets(length)) = self
             .response
@@ -127,6 +139,7 @@ impl Exchange {
     /// The exchange for an event, with the two arguments of the server's handler.
     pub(crate) fn new(
         event: &Event,
+        may_stream: bool,
         limits: Limits,
         section: String,
         needed: Arc<BTreeMap<String, Interface>>,
@@ -148,7 +161,9 @@ impl Exchange {
                 .map(|user| (USER_HEADER.to_owned(), Octets(user.name.into_bytes()))),
         );
         fields::check_size(&request.headers).map_err(|error| error.to_string())?;
+        let streams = may_stream && request.stream && request.method != "HEAD";
         let mut exchange = Self {
+            stream: streams.then(pieces::Stream::default),
             request,
             read: 0,
             resources: HashMap::new(),
@@ -182,16 +197,20 @@ impl Exchange {
         handle
     }
 
-    /// The response after the handler has returned, or why there is none.
-    pub(crate) fn response(mut self) -> Result<Response, String> {
+    /// The response after the handler has returned, or why there is none. With `needs_finish`, an open body is incomplete.
+    pub(crate) fn response(mut self, needs_finish: bool) -> Result<Response, String> {
         let sent = self
             .sent
             .ok_or("the server has returned without a response")?;
         let mut draft = self.drafts.swap_remove(
             sent.map_err(|error| format!("the server has answered with the error {error}"))?,
         );
-        let (status, length) = (draft.response.status, draft.response.body.0.len());
+        let (status, length) = (draft.response.status, draft.length());
         let announced = draft.announced_length();
+        match draft.discarded {
+            0 => draft.response.body = Some(Octets(std::mem::take(&mut draft.bytes))),
+            _ => draft.response.length = Some(length as u64),
+        }
         // Tests and comparisons should find no difference between responses that mean the same.
         draft
             .response
@@ -212,6 +231,10 @@ impl Exchange {
             None if draft.body == BodyState::Dropped => {
                 Err("the server has dropped the body of its response without `finish`".to_owned())
             }
+            None if draft.body == BodyState::Open && needs_finish => Err(
+                "the body of the response has not ended, and no task of the server can continue"
+                    .to_owned(),
+            ),
             _ => Ok(draft.response),
         }
     }

@@ -110,6 +110,7 @@ pub(super) async fn data(
     address: &Address,
     head: &Parts,
     body: Body,
+    stream: bool,
 ) -> Result<String, RouteError> {
     let too_large = |what: &str, most: usize| {
         RouteError::new(
@@ -152,6 +153,7 @@ pub(super) async fn data(
         authority: address.authority.clone(),
         headers,
         body: Octets(body.into()),
+        stream,
     };
     serde_json::to_string(&request)
         .map_err(|error| RouteError::new(ErrorCode::Failed, error.to_string()))

@@ -29,6 +29,10 @@ const WITHHELD: [&str; 11] = [
     "trailer",
 ];
 
+/// Marks a response that must not simply end early, because its client would take it for whole.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct BreaksOff;
+
 fn failed(why: &dyn std::fmt::Display) -> RouteError {
     RouteError::new(
         ErrorCode::Failed,
@@ -36,15 +40,23 @@ fn failed(why: &dyn std::fmt::Display) -> RouteError {
     )
 }
 
+/// The response for a client. Its body comes from `pieces`, if they are given.
 pub(super) fn for_client(
     response: content::Response,
+    pieces: Option<Body>,
     address: &Address,
     request: &Parts,
 ) -> Result<Response, RouteError> {
     let mut answer = Response::builder()
         .status(response.status)
         .header(header::CONTENT_SECURITY_POLICY, SANDBOX);
-    // The body is complete, so its trailers can come before it.
+    if pieces.is_some() {
+        // Otherwise nginx would collect the pieces.
+        answer = answer
+            .header("x-accel-buffering", "no")
+            .extension(BreaksOff);
+    }
+    // A response has trailers only if its body is complete, so they can come before it.
     for (name, Octets(mut value)) in response.headers.into_iter().chain(response.trailers) {
         let is_withheld = |withheld: &&str| {
             name == *withheld || (withheld.ends_with('-') && name.starts_with(withheld))
@@ -61,9 +73,8 @@ pub(super) fn for_client(
         }
         answer = answer.header(name, value);
     }
-    answer
-        .body(Body::from(response.body.0))
-        .map_err(|error| failed(&error))
+    let body = pieces.unwrap_or_else(|| response.body.unwrap_or_default().0.into());
+    answer.body(body).map_err(|error| failed(&error))
 }
 
 /// A redirect within the site stays below the component's prefix. Otherwise a client would take its token to a route that the
