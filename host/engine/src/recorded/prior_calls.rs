@@ -181,14 +181,21 @@ impl PriorCalls {
         args: &[Value],
         (classifier, facts): (&CallClassifier, &CallFacts),
     ) -> Option<Vec<u8>> {
-        if self.results.is_empty() {
+        if self.results.is_empty() && self.handles.is_empty() {
             return None;
         }
         let digest = digest(function, args, classifier, &|handle| {
             self.handles.get(handle).cloned()
         });
         let result = self.results.get_mut(&digest).and_then(VecDeque::pop_front);
-        let outcome = result.and_then(|result| result.outcome);
+        let mut outcome = result.and_then(|result| result.outcome);
+        // No provider knows such a handle, and the earlier attempt may have ended before it dropped it.
+        let is_lost = |handle: &Handle| self.handles.contains_key(handle);
+        if function.name.starts_with("[resource-drop]")
+            && args.first().and_then(Value::as_handle).is_some_and(is_lost)
+        {
+            outcome.get_or_insert_default();
+        }
         self.has_asked_again |= matches!(facts, CallFacts::Model { .. }) && outcome.is_none();
         outcome
     }

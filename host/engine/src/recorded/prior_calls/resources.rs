@@ -1,8 +1,10 @@
 //! Finds the requests, files and other resources whose calls a record can answer.
 //!
 //! Handles end with their attempt. So the calls that share handles form a group, and a later attempt gets the results
-//! of either all of them or none. It gets them if the earlier attempt has closed the resource in time.
+//! of either all of them or none. It gets them if the earlier attempt has closed the resource in time. Requests that were polled
+//! together are one group, but each has its own outcome.
 
+use super::is_effect;
 use super::read::ReadCall;
 use manes_format::value::{Handle, Shape, Value};
 use manes_policy::classifier::{CallFacts, Effect};
@@ -20,6 +22,9 @@ struct Group<'a> {
 }
 
 const STATUS: &str = "[method]incoming-response.status";
+const RESPONSE: &str = "[method]future-incoming-response.get";
+const CONSUME: &str = "[method]incoming-response.consume";
+const STREAM: &str = "[method]incoming-body.stream";
 /// The errors of a request that has not reached its server.
 const UNSENT: [&str; 4] = [
     "DNS-",
@@ -34,18 +39,25 @@ pub(super) fn answered(calls: &[ReadCall], last: u64, grants: &Grants) -> HashSe
     let (mut answered, mut grouped) = (HashSet::new(), HashSet::new());
     // A file that is written again may need what the agent did after it opened the file, such as a rename.
     let mut files_end = last + 1;
-    for (first, group) in collect(calls) {
+    let (groups, alone) = (collect(calls.iter()), without_polls(calls));
+    let begun = groups.iter().filter(|(first, _)| **first <= last);
+    let begun: HashSet<u64> = begun.flat_map(|(_, group)| group.numbers()).collect();
+    for (first, group) in groups {
         let numbers: HashSet<u64> = group.numbers().collect();
         let end = group.numbers().max().unwrap_or_default();
-        let is_in_time = if numbers.contains(&last) {
+        let is_open_effect = first < last && last < end && group.effects().next().is_some();
+        let is_in_time = if numbers.contains(&last) || is_open_effect {
             // What follows the last effect is decided anew, so the resource must not depend on it.
             let is_between = |call: &ReadCall| {
                 let number = call.recorded.number;
+                let is_concurrent = begun.contains(&number) && !is_file(call);
                 (last..end).contains(&number)
                     && call.recorded.effect != Effect::Local
                     && !numbers.contains(&number)
+                    && !is_concurrent
             };
-            !calls.iter().any(is_between) && !group.is_sent_again(grants)
+            let mut parts = alone.iter().filter(|(first, _)| numbers.contains(first));
+            !calls.iter().any(is_between) && !parts.any(|(_, part)| part.is_sent_again(grants))
         } else {
             end < last
         };
@@ -79,37 +91,34 @@ pub(super) fn refused_requests(calls: &[ReadCall]) -> HashSet<u64> {
     let is_refusal = |call: &&ReadCall| match (call.recorded.function.name.as_str(), &call.returned)
     {
         (STATUS, Some(Value::U16(status))) => (400..500).contains(status),
-        ("[method]future-incoming-response.get", Some(outcome)) => {
+        (RESPONSE, Some(outcome)) => {
             let outcome = outcome.to_string();
             UNSENT.iter().any(|error| outcome.contains(error))
         }
         _ => false,
     };
-    // Requests that were polled together are one group.
-    let is_refused = |group: &Group<'_>| {
-        group
-            .calls
-            .iter()
-            .copied()
-            .filter(|call| is_refusal(call))
-            .count()
-            >= group.requests().count().max(1)
-    };
-    let groups = collect(calls).into_values().filter(is_refused);
+    let is_refused = |group: &Group<'_>| group.calls.iter().any(is_refusal);
+    let groups = without_polls(calls).into_values().filter(is_refused);
     groups
         .flat_map(|group| group.numbers().collect::<Vec<_>>())
         .collect()
 }
 
+/// The groups that no `poll` has joined, so that each contains at most one request.
+fn without_polls(calls: &[ReadCall]) -> BTreeMap<u64, Group<'_>> {
+    collect(
+        calls
+            .iter()
+            .filter(|call| call.recorded.function.name != "poll"),
+    )
+}
+
 /// The groups, by the number of their first call.
-fn collect(calls: &[ReadCall]) -> BTreeMap<u64, Group<'_>> {
+fn collect<'a>(calls: impl Iterator<Item = &'a ReadCall>) -> BTreeMap<u64, Group<'a>> {
     let mut groups: BTreeMap<u64, Group<'_>> = BTreeMap::new();
     let mut owners: HashMap<&Handle, u64> = HashMap::new();
     // Each attempt opens the granted folders again, and keeps them to its end.
-    for call in calls
-        .iter()
-        .filter(|call| call.facts != CallFacts::Preopens)
-    {
+    for call in calls.filter(|call| call.facts != CallFacts::Preopens) {
         let passed = call.args.iter().flat_map(handles);
         let mut joined: Vec<u64> = passed.filter_map(|h| owners.get(h).copied()).collect();
         let returned: Vec<&Handle> = call.returned.iter().flat_map(handles).collect();
@@ -146,14 +155,29 @@ impl Group<'_> {
     fn is_complete(&self) -> bool {
         let has_returned =
             |call: &&ReadCall| matches!(call.recorded.outcome, RecordedOutcome::Returned(_));
-        self.open.is_empty() && self.calls.iter().all(has_returned)
+        let is_spent = |handle: &&Handle| self.effects().next().is_some() && self.is_spent(handle);
+        self.open.iter().all(is_spent) && self.calls.iter().all(has_returned)
     }
 
-    /// The calls that send a request.
-    fn requests(&self) -> impl Iterator<Item = &&ReadCall> {
-        let calls = self.calls.iter();
-        calls.filter(|call| {
-            call.recorded.effect == Effect::Write && matches!(call.facts, CallFacts::Http { .. })
+    /// True for a timer, and for a part of a request that has told all it knows. A guest that traps has not dropped those yet.
+    fn is_spent(&self, handle: &Handle) -> bool {
+        let is_last_use =
+            |call: &&ReadCall| match (call.recorded.function.name.as_str(), &call.returned) {
+                (RESPONSE, Some(Value::Option(Some(_)))) | (CONSUME | STREAM, _) => true,
+                (name, Some(Value::Result(Err(_)))) => name.starts_with("[method]input-stream."),
+                _ => false,
+            };
+        let is_about =
+            |call: &&&ReadCall| call.args.first().and_then(Value::as_handle) == Some(handle);
+        handle.resource.ends_with("/pollable")
+            || self.calls.iter().filter(is_about).any(is_last_use)
+    }
+
+    /// The calls that send a request with an effect.
+    fn effects(&self) -> impl Iterator<Item = &&ReadCall> {
+        self.calls.iter().filter(|call| {
+            matches!(call.facts, CallFacts::Http { .. })
+                && is_effect(&call.recorded.function, call.recorded.effect, &call.facts)
         })
     }
 
@@ -164,7 +188,7 @@ impl Group<'_> {
             call.recorded.function.name == STATUS
                 && matches!(call.returned, Some(Value::U16(..400)))
         };
-        self.requests().any(|request| {
+        self.effects().any(|request| {
             grants.on_unknown(&request.facts) == OnUnknown::Repeat
                 || !self.calls.iter().any(has_succeeded)
         })
