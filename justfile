@@ -111,11 +111,12 @@ bindings:
     MANES_UPDATE=1 cargo test {{workspace}} --lib the_sdk_has_the_bindings
 
 # Their messages do not have the paths of this machine. A test compares the hashes of their sources.
-# Write the components that are a part of `manes`: workflow, role, driver, the HTTP client and the blobstore.
+# Write the components that are a part of `manes`: workflow, role, driver, the HTTP client, the blobstore and the adapter for WASI 0.3.
 components: setup
-    cd guests && RUSTFLAGS="--remap-path-prefix=$(dirname "$PWD")=manes --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}/registry/src=crates" \
+    cd guests && export RUSTFLAGS="--remap-path-prefix=$(dirname "$PWD")=manes --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}/registry/src=crates" && \
         cargo build --release --locked --target {{wasm}} --target-dir target/portable \
-        --package workflow --package role --package driver --package http-client --package blobstore --features workflow/exact-numbers,role/exact-numbers
+        --package workflow --package role --package driver --package http-client --package blobstore --features workflow/exact-numbers,role/exact-numbers && \
+        cargo build --release --locked --target {{wasm}} --target-dir target/portable --package wasi3-adapter --package wasi3-front
     host/build/store-components.sh guests/target/portable/{{wasm}}/release
 
 # Build the agents and capabilities as components.

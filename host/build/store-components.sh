@@ -4,8 +4,9 @@
 set -euo pipefail
 built=$1
 files=(guests/Cargo.toml guests/Cargo.lock)
-for name in workflow role driver http_client blobstore; do
+for name in workflow role driver http_client blobstore wasi3_adapter wasi3_front; do
     stored=host/build/${name/_/-}.wasm
+    [[ $name != wasi3_* ]] || stored=host/engine/${name/_//}.wasm
     cp "$built/$name.wasm" "$stored"
     files+=("$stored")
     # Cargo lists the sources of a component in the format of make, without the manifests of their crates.
