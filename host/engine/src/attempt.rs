@@ -421,9 +421,12 @@ async fn call_export(
 /// True if the section asks for streaming, and no rule has to see the whole response first.
 fn may_stream(deployment: &Deployment, event: &Event, path: &CallPath) -> bool {
     deployment.config.contains_key(STREAM_SETTING) && {
-        let facts = CallFacts::event(&response_topic(&event.topic), b"null");
+        let topic = response_topic(&event.topic);
+        let facts = CallFacts::event(&topic, b"null");
         let effect = Effect::Write;
-        !deployment.grants.need_arguments(&facts)
+        topic
+            .parse()
+            .is_ok_and(|topic| !deployment.grants.need_data_of(&topic))
             && matches!(
                 deployment
                     .grants

@@ -4,7 +4,7 @@
 //! deployment record contains everything that defines the deployment: component, providers,
 //! contracts, grants, limits, config, names (not values) of environment variables, and the engine.
 
-use crate::content::http::{INCOMING_HANDLER, SERVE_SETTING};
+use crate::content::http::{HANDLER_0_3, INCOMING_HANDLER, SERVE_SETTING, WASI_SETTING};
 use crate::content::messaging;
 use crate::content::shares::{self, Undivided};
 use crate::interface::{Interface, InterfaceFunction};
@@ -450,6 +450,13 @@ pub fn check_handler(
     if has_messaging {
         messaging::check(loaded.imports.values().chain(loaded.exports.values()))
             .map_err(|(item, reason)| LoadError::Unsupported { item, reason })?;
+    }
+    if loaded.tasks.is_some() {
+        let is_allowed = config.contains_key(SERVE_SETTING) && config.contains_key(WASI_SETTING);
+        return is_allowed.then_some(()).ok_or_else(|| LoadError::Unsupported {
+            item: HANDLER_0_3.to_owned(),
+            reason: r#"a server for WASI 0.3 runs only if its section has `serve = true` and `wasi = "0.3"`"#.to_owned(),
+        });
     }
     let handles_messages = loaded.export(messaging::HANDLER).is_some();
     let (handler, help) = match config.contains_key(SERVE_SETTING) {

@@ -101,6 +101,10 @@ pub struct AgentSection {
     /// With `serve`, the front door [sends a response in pieces](http.md#stream-a-response) while the component is still running.
     #[serde(default)]
     pub stream: bool,
+    /// With `serve`, `"0.3"` allows a [server for WASI 0.3](http.md#wasi-03). Components for 0.2 always run.
+    #[serde(default)]
+    #[schemars(with = "String", extend("enum" = ["0.2", "0.3"]))]
+    pub wasi: Option<String>,
     /// Serves [`wasmcloud:messaging`](other-hosts.md#messaging) with events. The component's handler gets the events of `subscribe`,
     /// and answers on NAME.done. Its other messages need a grant in `publish`.
     #[serde(default)]
@@ -220,6 +224,7 @@ impl AgentSection {
             route: None,
             serve: false,
             stream: false,
+            wasi: None,
             messaging: false,
             optional_capabilities: Vec::new(),
             buckets: Vec::new(),

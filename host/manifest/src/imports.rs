@@ -2,7 +2,7 @@
 //! contains its whole meaning.
 
 use crate::{AgentSection, BLOBSTORE_COMPONENT, CapabilitySection, Invalid, Manifest, add_result};
-use manes_engine::content::http::STREAM_SETTING;
+use manes_engine::content::http::{STREAM_SETTING, WASI_SETTING};
 use manes_engine::content::messaging;
 use manes_engine::deploy::{BUCKETS_SETTING, OPTIONAL_SETTING};
 use manes_engine::provider::ComponentConfig;
@@ -24,6 +24,13 @@ impl Manifest {
                 agent
                     .add_of_server("stream", STREAM_SETTING, "true")
                     .map_err(at)?;
+            }
+            match agent.wasi.take().as_deref() {
+                None | Some("0.2") => {}
+                Some("0.3") => agent
+                    .add_of_server("wasi", WASI_SETTING, "0.3")
+                    .map_err(at)?,
+                Some(_) => return Err(at(Invalid::key("wasi", r#"write "0.2" or "0.3""#))),
             }
             if take(&mut agent.messaging) {
                 agent.add_messaging(name).map_err(at)?;
@@ -77,7 +84,9 @@ impl AgentSection {
         if !self.serve {
             return Err(Invalid::key(
                 key,
-                format!("`{key}` is for a component with `serve = true`"),
+                format!(
+                    "`{key}` is for a wasi:http server; add `serve = true`, or remove this line"
+                ),
             ));
         }
         Arc::make_mut(&mut self.config).insert(setting.to_owned(), value.to_owned());

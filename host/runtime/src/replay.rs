@@ -250,8 +250,8 @@ impl Replayer {
         let later = recorded.later_deployments.iter();
         let later = later.filter_map(DeploymentBody::of).map(|body| body.engine);
         let mut engines = later.chain([body.engine]);
-        let comparable = strictness == Strictness::Exact
-            && engines.all(|engine| engine == self.wasm.fingerprint());
+        let is_same_engine = engines.all(|engine| engine == loaded.engine);
+        let comparable = strictness == Strictness::Exact && is_same_engine;
         let envelope = &recorded.start.envelope;
         let grants = body.grants.clone();
         let recorded_deployment = Deployment::recorded(
@@ -424,7 +424,10 @@ impl Replayer {
             calls: journal.calls(),
             identical: divergence.is_none(),
             fuel,
-            difference: divergence.as_ref().map(ToString::to_string),
+            difference: divergence.as_ref().map(|divergence| match &loaded.tasks {
+                Some(_) if !is_same_engine => format!("{divergence}; {OTHER_SCHEDULER}"),
+                _ => divergence.to_string(),
+            }),
             divergence,
             used_fuel: run.fuel,
             stopped_before,
@@ -441,6 +444,8 @@ impl Replayer {
         Ok((verdict, asked))
     }
 }
+
+const OTHER_SCHEDULER: &str = "another engine has recorded this attempt, and its scheduler may have run the tasks of WASI 0.3 in another order";
 
 /// The stop at which a second run can ask a script for its stack, if `run` has ended at a call.
 fn last_stop(run: &AttemptResult, stop: Option<Stop>) -> Option<Stop> {

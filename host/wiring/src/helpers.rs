@@ -22,6 +22,7 @@ pub fn run() -> Option<ExitCode> {
         ("compile", [cache, bytes, whole]) => {
             engine::serve(Path::new(cache), number(bytes)?, Some(number(whole)?))
         }
+        ("compose", [_, bytes]) => engine::serve_composing(number(bytes)?),
         (lines::COMMAND, addresses) => {
             lines::serve(&addresses.iter().map(number).collect::<Option<Vec<_>>>()?).map_err(text)
         }

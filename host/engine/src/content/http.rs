@@ -6,7 +6,11 @@ use serde::{Deserialize, Serialize};
 
 /// The interface that a server exports.
 pub const INCOMING_HANDLER: &str = "wasi:http/incoming-handler@0.2";
-/// The setting of an agent that is called through this interface.
+/// The interface that a server for WASI 0.3 exports.
+pub const HANDLER_0_3: &str = "wasi:http/handler@0.3";
+/// The setting with which a section allows such a server.
+pub const WASI_SETTING: &str = "manes.wasi";
+/// The setting of an agent that is called through one of these interfaces.
 pub const SERVE_SETTING: &str = "manes.serve";
 /// The setting of a server whose responses may leave in pieces.
 pub const STREAM_SETTING: &str = "manes.stream";

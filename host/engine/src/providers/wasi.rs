@@ -150,8 +150,8 @@ impl WasiBridge {
         let error = |error: wasmtime::Error| WasiError(format!("{error:#}"));
         let engine = wasm.engine();
         let component = Component::from_binary(engine, WASI_BRIDGE).map_err(error)?;
-        let exports = crate::sandbox::component::exports(wasm, &component)
-            .map_err(|e| WasiError(e.to_string()))?;
+        let exports =
+            crate::sandbox::component::exports(&component).map_err(|e| WasiError(e.to_string()))?;
         let mut linker = Linker::new(engine);
         wasmtime_wasi::p2::add_to_linker_async(&mut linker).map_err(error)?;
         wasmtime_wasi_http::p2::add_only_http_to_linker_async(&mut linker).map_err(error)?;

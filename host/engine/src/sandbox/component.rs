@@ -3,21 +3,25 @@
 //!
 //! Every import is linked to the call path. A component that uses features which cannot be recorded
 //! and replayed (`async`, `stream`, `future`, imports outside an interface) is refused here, with
-//! the reason, before any of its code runs.
+//! the reason, before any of its code runs. In a server for WASI 0.3, such a function fails only when it is called, because
+//! interpreters import all that their world offers.
 
 use crate::content::event::bindings::AgentIndices;
+use crate::content::http::HANDLER_0_3;
 use crate::content::native::BuiltProgram;
 use crate::content::own::BuiltTools;
 use crate::interface::{Interface, InterfaceFunction, add_started};
 use crate::sandbox::engine::lines::ModuleLines;
-use crate::sandbox::engine::{self, COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX, WasmEngine};
+use crate::sandbox::engine::{
+    self, COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX, WasmEngine, wasi3,
+};
 use crate::sandbox::interpose::{self, shape};
 use crate::sandbox::store_data::StoreData;
 use manes_format::ids::Digest;
 use manes_format::program::ProgramParts;
 use manes_policy::function::{FunctionId, compatible};
 use manes_policy::host_package::HostPackage;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use wasmtime::component::types::ComponentItem;
 use wasmtime::component::{Component, InstancePre, Linker};
@@ -28,6 +32,7 @@ mod functions;
 mod program;
 mod server;
 mod stack;
+mod tasks;
 
 pub use comments::{Comments, read_comments};
 pub(crate) use contract::{function as host_function, interfaces as host_interfaces};
@@ -35,11 +40,18 @@ pub use functions::{ExportedFunctions, FunctionTool};
 pub(crate) use program::Program;
 pub(crate) use server::Server;
 pub(crate) use stack::Backtrace;
+pub use tasks::Tasks;
 
 /// A compiled and linked component.
 pub struct CompiledComponent {
     /// Its [digest](manes_format::program::component_digest).
     pub digest: Digest,
+    /// The digest of the file from which it was loaded. It differs if the host has [adapted](engine::adapted) that file.
+    pub file_digest: Digest,
+    /// The [fingerprint](WasmEngine::fingerprint) of its engine.
+    pub engine: Digest,
+    /// Present if it is a server for WASI 0.3.
+    pub tasks: Option<Tasks>,
     /// Size in bytes.
     pub bytes: usize,
     /// Imports by compatible name.
@@ -105,6 +117,7 @@ impl CompiledComponent {
     /// Fails if the component is invalid or too large, or uses a feature that cannot be recorded.
     pub fn new(wasm: &WasmEngine, bytes: &[u8]) -> Result<Arc<Self>, LoadError> {
         check_header(bytes.len(), bytes)?;
+        let bytes = &*engine::adapted(wasm, bytes)?;
         let invalid = |error: wasmtime::Error| LoadError::invalid(format!("{error:#}"));
         let program = ProgramParts::of(bytes)
             .map(|parts| Program::compile(wasm, parts))
@@ -115,8 +128,20 @@ impl CompiledComponent {
         };
         let engine = component.engine();
         let mut names = shape::ResourceNames::default();
-        let mut imports = interfaces(wasm, &component, &mut names, Direction::Import)?;
-        let exports = interfaces(wasm, &component, &mut names, Direction::Export)?;
+        let has_tasks = program.is_none() && wasi3::is_composed(bytes);
+        let mut left_out = has_tasks.then(BTreeSet::new);
+        let mut imports = interfaces(&component, &mut names, Direction::Import, left_out.as_mut())?;
+        let exports = match has_tasks {
+            true => [(
+                HANDLER_0_3.to_owned(),
+                Interface {
+                    name: format!("{HANDLER_0_3}.0"),
+                    ..Interface::default()
+                },
+            )]
+            .into(),
+            false => interfaces(&component, &mut names, Direction::Export, None)?,
+        };
         contract::check(wasm, &imports)?;
         add_started(&mut imports).map_err(|item| LoadError::Unsupported {
             item,
@@ -126,6 +151,22 @@ impl CompiledComponent {
         let resources =
             interpose::link(&mut linker, engine, &component, &imports).map_err(invalid)?;
         let pre = linker.instantiate_pre(&component).map_err(invalid)?;
+        let tasks = match left_out {
+            Some(mut left_out) => {
+                imports.retain(|id, interface| {
+                    !(interface.functions.is_empty()
+                        && (left_out.contains(id) || wasi3::is_newer(&interface.name)))
+                });
+                // The adapter provides the clocks, which are only imported for the types that other interfaces take from them.
+                left_out
+                    .retain(|id| *id != compatible(wasi3::SCHEDULER) && !id.contains("-clock@"));
+                Some(Tasks {
+                    stacks: engine::components_with_code(bytes)?.saturating_add(1),
+                    left_out: Vec::from_iter(left_out),
+                })
+            }
+            None => None,
+        };
         crate::content::messaging::add_tasks(&mut imports);
         let agent = AgentIndices::new(&pre).ok();
         let ty = component.component_type();
@@ -135,7 +176,7 @@ impl CompiledComponent {
             }
             _ => None,
         });
-        let comments = if agent.is_some() {
+        let comments = if agent.is_some() || has_tasks {
             Comments::new()
         } else {
             comments::embedded(bytes)
@@ -144,13 +185,17 @@ impl CompiledComponent {
             server: Server::of(wasm, &component, [&imports, &exports], resources),
             functions: ExportedFunctions::new(&exports, bare.collect(), &comments),
             digest,
+            file_digest: wasi3::origin(bytes).filter(|_| has_tasks).unwrap_or(digest),
+            engine: wasm.fingerprint_of(engine),
             bytes: bytes.len(),
             imports: Arc::new(imports),
             exports: Arc::new(exports),
             contracts: OnceLock::new(),
             pre,
             agent,
-            pool_share: engine::pool_share(&component),
+            pool_share: engine::pool_share(&component)
+                .max(tasks.as_ref().map_or(0, |tasks| tasks.stacks)),
+            tasks,
             lines: if program.is_some() {
                 Vec::new()
             } else {
@@ -208,15 +253,12 @@ pub fn check_header(bytes: usize, head: &[u8]) -> Result<(), LoadError> {
 ///
 /// # Errors
 /// Fails if the component imports something that cannot be recorded.
-pub(crate) fn imports(
-    wasm: &WasmEngine,
-    component: &Component,
-) -> Result<BTreeMap<String, Interface>, LoadError> {
+pub(crate) fn imports(component: &Component) -> Result<BTreeMap<String, Interface>, LoadError> {
     interfaces(
-        wasm,
         component,
         &mut shape::ResourceNames::default(),
         Direction::Import,
+        None,
     )
 }
 
@@ -225,13 +267,10 @@ pub(crate) fn imports(
 ///
 /// # Errors
 /// Fails if the component imports or exports something that cannot be recorded.
-pub fn exports(
-    wasm: &WasmEngine,
-    component: &Component,
-) -> Result<BTreeMap<String, Interface>, LoadError> {
+pub fn exports(component: &Component) -> Result<BTreeMap<String, Interface>, LoadError> {
     let mut names = shape::ResourceNames::default();
-    interfaces(wasm, component, &mut names, Direction::Import)?;
-    interfaces(wasm, component, &mut names, Direction::Export)
+    interfaces(component, &mut names, Direction::Import, None)?;
+    interfaces(component, &mut names, Direction::Export, None)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -240,13 +279,14 @@ enum Direction {
     Export,
 }
 
+/// With `left_out`, a function that cannot be recorded is no error, and its interface is added there.
 fn interfaces(
-    wasm: &WasmEngine,
     component: &Component,
     names: &mut shape::ResourceNames,
     side: Direction,
+    mut left_out: Option<&mut BTreeSet<String>>,
 ) -> Result<BTreeMap<String, Interface>, LoadError> {
-    let engine = wasm.engine();
+    let engine = component.engine();
     let ty = component.component_type();
     let items: Vec<(String, ComponentItem)> = match side {
         Direction::Import => ty
@@ -267,7 +307,7 @@ fn interfaces(
                     .exports(engine)
                     .map(|(n, e)| (n.to_owned(), e.ty))
                     .collect();
-                let interface = interface(&name, exports, names)?;
+                let interface = interface(&name, exports, names, left_out.as_deref_mut())?;
                 merge(&mut found, interface);
             }
             // Only `ExportedFunctions` has the functions outside an interface.
@@ -316,6 +356,7 @@ fn interface(
     name: &str,
     items: Vec<(String, ComponentItem)>,
     names: &mut shape::ResourceNames,
+    mut left_out: Option<&mut BTreeSet<String>>,
 ) -> Result<Interface, LoadError> {
     let id = compatible(name);
     let mut interface = Interface {
@@ -334,11 +375,17 @@ fn interface(
     }
     for (item, ty) in items {
         if let ComponentItem::ComponentFunc(function) = ty {
-            let signature =
-                shape::signature(&function, names).map_err(|reason| LoadError::Unsupported {
-                    item: format!("{name}#{item}"),
-                    reason,
-                })?;
+            let signature = shape::signature(&function, names);
+            if let Some(left_out) = &mut left_out
+                && (signature.is_err() || wasi3::is_newer(name))
+            {
+                left_out.insert(id.clone());
+                continue;
+            }
+            let signature = signature.map_err(|reason| LoadError::Unsupported {
+                item: format!("{name}#{item}"),
+                reason,
+            })?;
             interface.functions.insert(
                 item.clone(),
                 InterfaceFunction {

@@ -11,6 +11,7 @@ use crate::limits::{
     Limits,
 };
 use crate::sandbox::component::CompiledComponent;
+use crate::sandbox::idle::Idle;
 use crate::sandbox::memory::{self, GuestMemory};
 use crate::sandbox::start::Start;
 use crate::sandbox::store_data::StoreData;
@@ -65,13 +66,16 @@ pub async fn instantiate(
             earlier_fuel: 0,
             exchange: None,
             broker: None,
+            idle: loaded.tasks.as_ref().map(|_| Idle::default()),
         },
     );
     store.limiter(|guest| &mut guest.meter);
     store.set_fuel(INSTANTIATE_FUEL)?;
     enable_interruption(&mut store, &*clock)?;
     store.set_hostcall_fuel(COPIED_ARGUMENT_BYTES_MAX);
-    if store.data().call_path.scope == CallScope::Agent {
+    if let Some(tasks) = &loaded.tasks {
+        tasks.limit(&mut store, limits)?;
+    } else if store.data().call_path.scope == CallScope::Agent {
         raise_limit_for_events(&mut store);
     }
     let instance = memory::supply(memory, loaded.pre.instantiate_async(&mut store)).await?;

@@ -5,6 +5,7 @@ pub mod component;
 pub mod engine;
 pub(crate) mod exchange;
 pub mod guest;
+mod idle;
 pub mod interpose;
 pub mod memory;
 pub mod preparation;

@@ -4,6 +4,7 @@ use crate::call_path::{CallPath, Meter};
 use crate::limits::FUEL_AFTER_END;
 use crate::sandbox::broker::Broker;
 use crate::sandbox::exchange::Exchange;
+use crate::sandbox::idle::Idle;
 use crate::sandbox::memory::GuestMemory;
 use std::sync::Arc;
 use wasmtime::{AsContextMut, Result};
@@ -23,6 +24,8 @@ pub struct StoreData {
     pub(crate) exchange: Option<Box<Exchange>>,
     /// Present if the guest's messages are events.
     pub(crate) broker: Option<Box<Broker>>,
+    /// Present if the guest is a server for WASI 0.3.
+    pub(crate) idle: Option<Idle>,
 }
 
 /// Fills the fuel up again if the guest's last call has made progress.

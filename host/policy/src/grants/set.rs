@@ -265,6 +265,17 @@ impl Grants {
         }
     }
 
+    /// Whether the decision about an event on this topic can depend on its data.
+    #[must_use]
+    pub fn need_data_of(&self, topic: &Topic) -> bool {
+        let of_flows = self
+            .flows
+            .values()
+            .flat_map(|rules| rules.publish.iter().flatten());
+        let mut grants = self.publish.iter().chain(of_flows);
+        grants.any(|grant| grant.topic().matches(topic) && !grant.conditions().is_empty())
+    }
+
     /// Whether the agent may change an entry of the memory that the attempts of all flows can change too.
     #[must_use]
     pub fn may_change_shared_memory(&self) -> bool {

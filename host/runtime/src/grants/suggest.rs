@@ -4,6 +4,7 @@ use super::{ReplayedAttempt, ReplayedFlow};
 use crate::manifest::{ComponentFiles, Manifest, text};
 use crate::query;
 use manes_api::SuggestedGrants;
+use manes_engine::content::http::WASI_SETTING;
 use manes_engine::content::own;
 use manes_engine::content::snippet;
 use manes_engine::deploy::{AGENT, DeploymentBody, SECTION_SETTING};
@@ -426,6 +427,8 @@ fn section(body: &DeploymentBody, mut grants: Grants, manifest: Option<&Manifest
         (Some(files), Some(manifest)) => {
             let note = match std::fs::read(manifest.resolve(files.component)) {
                 Ok(bytes) if component_digest(&bytes) == digest => String::new(),
+                // The flow ran this file together with the host's adapter.
+                Ok(_) if body.config.contains_key(WASI_SETTING) => String::new(),
                 Ok(_) => {
                     format!("# The flow ran component {digest}; this file has changed since.\n")
                 }

@@ -151,6 +151,7 @@ impl Host {
         // Compiling uses a core for seconds. Agents on this host must not wait for it.
         let compiling = tokio::task::spawn_blocking(move || {
             let source = owned.source();
+            let bytes = source.adapt(&wasm, bytes)?;
             let loaded = source.compile(&wasm, &bytes)?;
             source.fits(&loaded)?;
             Ok::<_, HostError>(ComponentWithBytes {

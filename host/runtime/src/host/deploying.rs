@@ -259,15 +259,7 @@ impl Host {
         plan.claims.insert(loaded.digest, claims.clone());
         let capabilities = Self::providers(plan, name);
         let settings = DeploymentSettings::of_capability(section, &manifest);
-        let body = body(
-            "capability",
-            name,
-            &loaded,
-            grants,
-            &capabilities,
-            &self.wasm,
-            settings,
-        );
+        let body = body("capability", name, &loaded, grants, &capabilities, settings);
         let status = plan.status(name);
         let body = registry.keep_engine(body, status);
         let leaf = self.change(registry, plan, &body, status);
@@ -336,15 +328,7 @@ impl Host {
         let limits = section.limits_for(loaded.bytes);
         let results = plan.results.published_with(grants);
         let settings = DeploymentSettings::of_agent(section, limits, results, &manifest);
-        let body = body(
-            AGENT,
-            name,
-            &loaded,
-            grants,
-            &capabilities,
-            &self.wasm,
-            settings,
-        );
+        let body = body(AGENT, name, &loaded, grants, &capabilities, settings);
         let status = plan.status(name);
         let leaf = self.change(registry, plan, &body, status);
         let (providers, capabilities) = match &self.script {

@@ -89,7 +89,7 @@ impl Host {
             let digest = |name: &String, digest| {
                 (!registry.loaded_from_other_file.contains(name)).then_some(digest)
             };
-            all.map(|(name, loaded)| (name.clone(), digest(name, loaded.digest)))
+            all.map(|(name, loaded)| (name.clone(), digest(name, loaded.file_digest)))
                 .collect()
         };
         let digests = self.digests.clone();

@@ -3,7 +3,7 @@
 
 use super::lacks::{is_built_in, is_service};
 use crate::manifest::text;
-use manes_engine::content::http::INCOMING_HANDLER;
+use manes_engine::content::http::{HANDLER_0_3, INCOMING_HANDLER};
 use manes_engine::content::messaging;
 use manes_engine::deploy::{self, HANDLER};
 use manes_engine::interface::Interface;
@@ -134,8 +134,8 @@ pub async fn inspect(
     Ok(Inspection {
         tools,
         not_tools,
-        digest: loaded.digest,
-        bytes: loaded.bytes,
+        digest: loaded.file_digest,
+        bytes: bytes.len(),
         role,
         imports: loaded
             .imports
@@ -154,7 +154,7 @@ pub async fn inspect(
 
 /// True if the component handles requests or messages, and offers nothing else.
 fn is_only_handler(loaded: &CompiledComponent) -> bool {
-    let handlers = [INCOMING_HANDLER, messaging::HANDLER];
+    let handlers = [INCOMING_HANDLER, HANDLER_0_3, messaging::HANDLER];
     // Interpreters also export helpers of their own, outside of any package.
     let is_other = |id: &String| {
         id.contains(':') && deploy::is_offered(id) && !handlers.contains(&id.as_str())
@@ -197,8 +197,19 @@ fn manifest(
         out += &text::list("publish", &description.publishes);
     } else if role == "agent" {
         out += &text::list("subscribe", &[name]);
-        if loaded.export(INCOMING_HANDLER).is_some() {
+        if loaded.export(INCOMING_HANDLER).is_some() || loaded.tasks.is_some() {
             out += "serve = true\nstream = true\n";
+        }
+        if let Some(tasks) = &loaded.tasks {
+            out += "wasi = \"0.3\"\n";
+            let packages = tasks.left_out.iter().filter_map(|id| id.split_once('/'));
+            let packages = BTreeSet::from_iter(packages.map(|(package, _)| package));
+            if !packages.is_empty() {
+                let packages = Vec::from_iter(packages).join(", ");
+                out += &format!(
+                    "# Manes lacks the 0.3 or async functions of these packages, so a call ends the attempt:\n# {packages}\n"
+                );
+            }
         }
     }
     let sends_messages = role == "agent" && loaded.imports.contains_key(messaging::CONSUMER);

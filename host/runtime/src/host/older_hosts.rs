@@ -4,7 +4,7 @@
 
 use super::{Host, HostError};
 use crate::manifest::{BLOBSTORE_COMPONENT, Manifest};
-use manes_engine::content::http::STREAM_SETTING;
+use manes_engine::content::http::{STREAM_SETTING, WASI_SETTING};
 use manes_engine::content::messaging;
 use manes_engine::deploy::{BUCKETS_SETTING, OPTIONAL_SETTING};
 use manes_policy::grants::{CapabilityGrant, Grants};
@@ -112,6 +112,7 @@ fn newest_features(manifest: &Manifest) -> BTreeSet<&'static str> {
         ("`[nats]`", manifest.nats != Default::default()),
         ("`messaging`", has_setting(messaging::SETTING)),
         ("`stream`", has_setting(STREAM_SETTING)),
+        ("WASI 0.3", has_setting(WASI_SETTING)),
         ("`buckets`", has_setting(BUCKETS_SETTING)),
         ("`optional_capabilities`", has_setting(OPTIONAL_SETTING)),
         (

@@ -10,11 +10,13 @@ use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::script::StubScript;
 use manes_engine::sandbox::component::{self, CompiledComponent};
+use manes_engine::sandbox::engine;
 use manes_engine::sandbox::engine::LoadError;
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::program::{self, component_digest};
 use manes_policy::grants::Catalog;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -112,6 +114,14 @@ impl ComponentSource<'_> {
         bytes: &[u8],
     ) -> Result<Arc<CompiledComponent>, HostError> {
         CompiledComponent::new(wasm, bytes).map_err(|source| self.unusable(source))
+    }
+
+    /// The bytes that are compiled and stored for the content of its file.
+    pub(super) fn adapt(&self, wasm: &WasmEngine, bytes: Vec<u8>) -> Result<Vec<u8>, HostError> {
+        match engine::adapted(wasm, &bytes).map_err(|source| self.unusable(source))? {
+            Cow::Owned(adapted) => Ok(adapted),
+            Cow::Borrowed(_) => Ok(bytes),
+        }
     }
 
     /// Checks that the component has the exports of its role. A component that was compiled as an
@@ -326,7 +336,7 @@ impl PreparedManifest {
         {
             return Ok(known.loaded.clone());
         }
-        let bytes = source.read()?;
+        let bytes = source.adapt(wasm, source.read()?)?;
         let digest = component_digest(&bytes);
         let loaded = match self.compiled.get(&digest) {
             Some(compiled) => compiled.loaded.clone(),

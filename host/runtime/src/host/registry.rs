@@ -10,7 +10,6 @@ use manes_engine::limits::Renewed;
 use manes_engine::provider::Capabilities;
 use manes_engine::providers::ComponentCapability;
 use manes_engine::sandbox::component::CompiledComponent;
-use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
 use manes_ledger::RecordQuery;
@@ -191,7 +190,6 @@ pub(super) fn body(
     loaded: &CompiledComponent,
     grants: &Grants,
     capabilities: &Capabilities,
-    wasm: &WasmEngine,
     section: DeploymentSettings,
 ) -> DeploymentBody {
     let contracts = deploy::contracts(loaded, capabilities);
@@ -219,6 +217,6 @@ pub(super) fn body(
         cloudevents: section.cloudevents,
         providers: contracts.providers,
         provider_components: contracts.provider_components,
-        engine: wasm.fingerprint(),
+        engine: loaded.engine,
     }
 }

@@ -90,5 +90,5 @@ fn read(wasm: &WasmEngine) -> Result<BTreeMap<String, Interface>, String> {
         |error: wasmtime::Error| format!("cannot read the host's own interfaces: {error:#}");
     let component =
         wasmtime::component::Component::from_binary(wasm.engine(), CONTRACT).map_err(error)?;
-    imports(wasm, &component).map_err(|error| error.to_string())
+    imports(&component).map_err(|error| error.to_string())
 }

@@ -10,7 +10,7 @@ mod functions;
 mod process;
 
 pub use cost::CompileLimits;
-pub use process::serve;
+pub use process::{serve, serve_composing};
 
 use super::{LoadError, WasmEngine, structure};
 use base64::Engine as _;
@@ -41,7 +41,7 @@ pub enum Compiler {
 /// How to start the process that compiles.
 #[derive(Debug)]
 pub struct CompilerProcess {
-    /// The program. It must call [`serve`] if its first argument is `compile`.
+    /// The program. It must call [`serve`] if its first argument is `compile`, and [`serve_composing`] for `compose`.
     program: PathBuf,
     /// The folder for compiled code. The engine must use the same folder.
     cache: PathBuf,
@@ -75,7 +75,7 @@ pub(crate) fn compile(
     bytes: &[u8],
     split_from: Option<usize>,
 ) -> Result<Component, LoadError> {
-    let engine = wasm.engine_for(split_from);
+    let engine = wasm.engine_for(bytes, split_from)?;
     match wasm.compiler() {
         Compiler::InProcess => structure::check(bytes)?,
         Compiler::Child(child) => child.fill_cache(engine, bytes, split_from)?,
@@ -86,6 +86,12 @@ pub(crate) fn compile(
 }
 
 impl CompilerProcess {
+    /// Composes a server for WASI 0.3, whose types can also take any amount of work.
+    pub(super) fn compose(&self, bytes: &[u8]) -> Result<Vec<u8>, LoadError> {
+        let _turn = self.turn.lock();
+        self.run("compose", bytes, None)
+    }
+
     /// Makes sure that the cache has the code of `bytes`.
     fn fill_cache(
         &self,
@@ -103,12 +109,12 @@ impl CompilerProcess {
         if is_cached(&self.cache, &name) {
             return Ok(());
         }
-        self.run(bytes, split_from)?;
+        self.run("compile", bytes, split_from)?;
         if !is_cached(&self.cache, &name) {
             // A process that ended while it was writing leaves a file behind, which keeps other
             // processes from writing.
             remove_unfinished(&self.cache, &name);
-            self.run(bytes, split_from)?;
+            self.run("compile", bytes, split_from)?;
         }
         if is_cached(&self.cache, &name) {
             Ok(())

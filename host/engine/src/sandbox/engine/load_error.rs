@@ -107,11 +107,11 @@ pub enum LoadError {
         item: String,
         reason: String,
     },
-    /// The component was built for WASI 0.3.
+    /// The component was built for WASI 0.3, and is no server.
     #[error(
-        "the component uses the async ABI of WASI 0.3, but Manes runs WASI 0.2. Build it against the 0.2 interfaces, without `async func`, \
-         `stream` and `future`. In Rust, use the target wasm32-wasip2 with the crate wasip2 or wstd instead of wasip3; for Spin, use \
-         spin-sdk 5; in JavaScript, use `componentize-qjs --sync` or `jco componentize`"
+        "the component uses the async ABI of WASI 0.3, which Manes runs only in servers that export wasi:http/handler. Build an agent or a \
+         capability against WASI 0.2, without `async func`, `stream` and `future`. In Rust, use the target wasm32-wasip2 with the crate \
+         wasip2 or wstd instead of wasip3; in JavaScript, use `componentize-qjs --sync` or `jco componentize`"
     )]
     NewerWasi,
     /// The component lacks an export that every agent or capability needs.

@@ -2,7 +2,7 @@
 //!
 //! Invariant: with the same fingerprint and the same inputs, two runs have the same calls, outcomes
 //! and fuel. Every feature that could make two runs differ is off: variable NaN bits, relaxed SIMD,
-//! threads, garbage collection, concurrency.
+//! threads, garbage collection.
 //!
 //! Guests are interrupted by epochs. A thread advances the engine's epoch every millisecond, and a
 //! guest that notices the change lets other guests run. This does not change any result. Fuel only
@@ -17,17 +17,23 @@
 //! wasmtime finds these pages with `pagemap_scan`, also if they are in swap or the kernel is moving them.
 //! wasmtime cannot combine its pool with [memories of the host](super::memory), so interpreters run in a second engine. It differs
 //! only in where memories come from, and in avoiding rare vector instructions.
+//!
+//! Servers for WASI 0.3 run in a third engine, which supports tasks and is created on first use. In the other two, that support
+//! would change the fuel and slow down every import.
 
 mod compile;
 mod interpreter;
 pub mod lines;
 mod load_error;
 mod structure;
+pub mod wasi3;
 
 pub(crate) use compile::compile;
-pub use compile::{CompileLimits, Compiler, serve};
+pub use compile::{CompileLimits, Compiler, serve, serve_composing};
 pub(crate) use interpreter::{Interpreter, MainMemory};
 pub use load_error::{COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX};
+pub(crate) use structure::components_with_code;
+pub use wasi3::adapted;
 
 use crate::limits;
 use crate::sandbox::memory::{MEMORY_BYTES_MAX, Memories};
@@ -38,7 +44,7 @@ use manes_format::ids::Digest;
 use std::hash::{Hash as _, Hasher};
 use std::num::NonZeroUsize;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 use thiserror::Error;
@@ -73,6 +79,8 @@ const CORE_INSTANCES_MAX: u32 = 64;
 const MEMORIES_MAX: u32 = 8;
 /// The most frames in the stack of a guest. A panic in Rust takes a dozen by itself.
 const FRAMES_MAX: usize = 48;
+/// Names what orders the tasks of a server for WASI 0.3: the exact version of wasmtime, and that of `sandbox/idle.rs`.
+const SCHEDULER: &[u8] = b"48.0.12 1";
 
 /// The engine could not be created.
 #[derive(Debug, Error)]
@@ -87,6 +95,7 @@ pub struct WasmEngine {
     engine: Engine,
     /// For code whose memories the host supplies.
     for_images: Engine,
+    for_tasks: Arc<LazyEngine>,
     /// The folder for compiled code and images.
     cache: Option<Arc<Path>>,
     fingerprint: Digest,
@@ -95,6 +104,9 @@ pub struct WasmEngine {
     shared: Arc<interpreter::Loaded>,
     pub(super) starts: Arc<Starts>,
 }
+
+/// An engine that is created on first use, with its settings and the size of its pool.
+struct LazyEngine(OnceLock<Result<Engine, String>>, Config, u32);
 
 impl std::fmt::Debug for WasmEngine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -137,25 +149,22 @@ impl WasmEngine {
     ) -> Result<Self, EngineError> {
         let failed = |source| EngineError { source };
         let mut config = config(cache, functions).map_err(failed)?;
-        let mut pooled = config.clone();
-        pooled.allocation_strategy(InstanceAllocationStrategy::Pooling(pool(instances)));
-        // Otherwise each stack of the pool keeps all pages that a deep recursion has used.
-        pooled.async_stack_zeroing(true);
-        // Some machines limit the address space. Instances are then created on demand, which is
-        // slower and otherwise the same.
-        let engine = Engine::new(&pooled)
-            .or_else(|_| Engine::new(&config))
-            .map_err(failed)?;
+        let engine = pooled(&config, instances).map_err(failed)?;
+        let mut for_tasks = config.clone();
+        for_tasks
+            .concurrency_support(true)
+            .wasm_component_model_async(true);
         config
             .with_host_memory(Arc::new(Memories))
             .memory_init_cow(false);
         avoid_rare_instructions(&mut config);
         let for_images = Engine::new(&config).map_err(failed)?;
-        let fingerprint = fingerprint(&engine);
-        advance_epochs([&engine, &for_images]).map_err(|source| failed(source.into()))?;
+        let fingerprint = fingerprint(&engine, &[]);
+        advance_epochs(&[&engine, &for_images]).map_err(|source| failed(source.into()))?;
         Ok(Self {
             engine,
             for_images,
+            for_tasks: Arc::new(LazyEngine(OnceLock::new(), for_tasks, instances)),
             cache: cache.map(Arc::from),
             fingerprint,
             quotas: Quotas::of_process(instances),
@@ -189,10 +198,26 @@ impl WasmEngine {
     }
 
     /// The engine for a whole component, or for the code that was split from one.
-    const fn engine_for(&self, split_from: Option<usize>) -> &Engine {
+    fn engine_for(&self, bytes: &[u8], split_from: Option<usize>) -> Result<&Engine, LoadError> {
+        let LazyEngine(engine, config, instances) = &*self.for_tasks;
+        let create = || {
+            let engine = pooled(config, *instances).map_err(|error| format!("{error:#}"))?;
+            advance_epochs(&[&engine]).map_err(|error| error.to_string())?;
+            Ok(engine)
+        };
         match split_from {
-            Some(_) => &self.for_images,
-            None => &self.engine,
+            Some(_) => Ok(&self.for_images),
+            None if wasi3::is_composed(bytes) => (engine.get_or_init(create).as_ref())
+                .map_err(|why| LoadError::Invalid(format!("cannot set up WASI 0.3: {why}"))),
+            None => Ok(&self.engine),
+        }
+    }
+
+    /// The fingerprint for the components of one of its engines.
+    pub(super) fn fingerprint_of(&self, engine: &Engine) -> Digest {
+        match self.for_tasks.0.get() {
+            Some(Ok(own)) if Engine::same(own, engine) => fingerprint(engine, SCHEDULER),
+            _ => self.fingerprint,
         }
     }
 
@@ -210,6 +235,16 @@ impl WasmEngine {
     }
 }
 
+fn pooled(config: &Config, instances: u32) -> wasmtime::Result<Engine> {
+    let mut pooled = config.clone();
+    pooled.allocation_strategy(InstanceAllocationStrategy::Pooling(pool(instances)));
+    // Otherwise each stack of the pool keeps all pages that a deep recursion has used.
+    pooled.async_stack_zeroing(true);
+    // Some machines limit the address space. Instances are then created on demand, which is
+    // slower and otherwise the same.
+    Engine::new(&pooled).or_else(|_| Engine::new(config))
+}
+
 /// Makes the code equal for all x86-64 processors with AVX2, so that the packages can provide it for interpreters.
 fn avoid_rare_instructions(config: &mut Config) {
     if cfg!(target_arch = "x86_64") {
@@ -224,8 +259,8 @@ fn avoid_rare_instructions(config: &mut Config) {
 }
 
 /// Starts the thread that advances the epochs of the engines. The thread ends with the last one.
-fn advance_epochs(engines: [&Engine; 2]) -> std::io::Result<()> {
-    let engines = engines.map(Engine::weak);
+fn advance_epochs(engines: &[&Engine]) -> std::io::Result<()> {
+    let engines = Vec::from_iter(engines.iter().map(|engine| engine.weak()));
     let advance = move || {
         while engines
             .iter()
@@ -308,7 +343,7 @@ pub(crate) fn pool_share(component: &Component) -> u32 {
     share.unwrap_or_default().max(1)
 }
 
-fn fingerprint(engine: &Engine) -> Digest {
+fn fingerprint(engine: &Engine, scheduler: &[u8]) -> Digest {
     /// Collects the data that wasmtime hashes for its own compatibility check.
     #[derive(Default)]
     struct Sink(Vec<u8>);
@@ -322,6 +357,7 @@ fn fingerprint(engine: &Engine) -> Digest {
     }
     let mut sink = Sink::default();
     engine.precompile_compatibility_hash().hash(&mut sink);
+    sink.write(scheduler);
     Digest(manes_format::ids::hash(
         "engine",
         &[b"wasmtime 48", &sink.0],
@@ -331,6 +367,17 @@ fn fingerprint(engine: &Engine) -> Digest {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_name_of_the_scheduler_follows_the_version_of_wasmtime() {
+        let version = str::from_utf8(SCHEDULER)
+            .unwrap()
+            .split(' ')
+            .next()
+            .unwrap();
+        let pinned = format!("\nwasmtime = {{ version = \"={version}\"");
+        assert!(include_str!("../../../../../Cargo.toml").contains(&pinned));
+    }
 
     #[test]
     fn a_component_counts_with_all_its_memories_and_tables() {

@@ -88,6 +88,23 @@ pub(crate) fn check(bytes: &[u8]) -> Result<(), LoadError> {
         .try_for_each(|payload| seen.add(payload.map_err(invalid)?))
 }
 
+/// The number of component instances that instantiate a module, counted through all levels.
+pub(crate) fn components_with_code(bytes: &[u8]) -> Result<u32, LoadError> {
+    let mut seen = StructureCounts {
+        only_components: true,
+        ..StructureCounts::default()
+    };
+    let mut count = 0;
+    for payload in Parser::new(0).parse_all(bytes) {
+        seen.add(payload.map_err(invalid)?)?;
+        count = seen
+            .open
+            .first()
+            .map_or(count, |outermost| outermost.instances);
+    }
+    Ok(u32::try_from(count).unwrap_or(u32::MAX))
+}
+
 fn invalid(error: BinaryReaderError) -> LoadError {
     LoadError::invalid(error.to_string())
 }
@@ -103,6 +120,8 @@ struct StructureCounts {
     open: Vec<OpenSection>,
     functions: u64,
     bodies: u64,
+    /// True if only components that instantiate a module count as instances.
+    only_components: bool,
 }
 
 /// A component or a module whose end was not read yet.
@@ -112,6 +131,7 @@ struct OpenSection {
     instances: u64,
     /// The same number for each component that it can use, by index.
     components: Vec<u64>,
+    has_code: bool,
 }
 
 impl StructureCounts {
@@ -122,6 +142,7 @@ impl StructureCounts {
                     encoding,
                     instances: 0,
                     components: Vec::new(),
+                    has_code: false,
                 });
                 LEVELS.check(self.open.len() as u64, the_component)
             }
@@ -129,6 +150,13 @@ impl StructureCounts {
                 self.close();
                 Ok(())
             }
+            Payload::InstanceSection(_) if self.only_components => {
+                let level = self.open.last_mut();
+                let is_first =
+                    level.is_some_and(|level| !std::mem::replace(&mut level.has_code, true));
+                self.instances(is_first.into())
+            }
+            Payload::CodeSectionEntry(_) if self.only_components => Ok(()),
             Payload::InstanceSection(section) => self.instances(u64::from(section.count())),
             Payload::ComponentInstanceSection(section) => {
                 section.into_iter().try_for_each(|instance| {
@@ -138,7 +166,7 @@ impl StructureCounts {
                         } => self.component(0, component_index),
                         ComponentInstance::FromExports(_) => 0,
                     };
-                    self.instances(inside + 1)
+                    self.instances(inside + u64::from(!self.only_components))
                 })
             }
             Payload::ComponentAliasSection(section) => section
@@ -255,5 +283,22 @@ fn handed_over(name: &str) -> LoadError {
     LoadError::Unsupported {
         item: name.chars().take(60).collect(),
         reason: reason.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_components_that_instantiate_a_module_can_block_on_a_stack() {
+        let code = "(component (core module) (core instance (instantiate 0)) (core instance (instantiate 0)))";
+        let twice =
+            format!("(component {code} (instance (instantiate 0)) (instance (instantiate 0)))");
+        let text = format!(
+            "(component {twice} (component) (instance (instantiate 0)) (instance (instantiate 0)) (instance (instantiate 1)))"
+        );
+        assert_eq!(
+            super::components_with_code(&wat::parse_str(text).unwrap()).unwrap(),
+            4
+        );
     }
 }

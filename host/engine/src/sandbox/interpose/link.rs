@@ -2,13 +2,17 @@
 
 use super::convert::{HandlePassing, from_val, to_val};
 use super::typed::{AdapterVisitor, TypedParams, TypedResult, adapter};
+use crate::abort::AbortReason;
 use crate::call_path::boxed;
 use crate::content::messaging::CONSUMER;
 use crate::interface::{Interface, InterfaceFunction, drop_function};
+use crate::sandbox::engine::wasi3;
+use crate::sandbox::idle::Idle;
 use crate::sandbox::store_data::{StoreData, limit_fuel_after_record, renew_fuel};
 use manes_format::value::{Handle, Value};
 use manes_policy::function::compatible;
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::pin::pin;
 use std::sync::Arc;
 use wasmtime::component::types::ComponentItem;
@@ -47,7 +51,7 @@ impl ResourceTypes {
 /// Adds all imports of `component` to `linker`, and returns the types of their resources.
 ///
 /// # Errors
-/// Fails if wasmtime reports an error, or if `imports` lacks a resource or function.
+/// Fails if wasmtime reports an error, or if `imports` lacks a resource. A function that it lacks fails when it is called.
 pub(crate) fn link(
     linker: &mut Linker<StoreData>,
     engine: &Engine,
@@ -88,6 +92,26 @@ pub(crate) fn link(
                             Box::new(async move { dropped(store, &drop, rep).await })
                         },
                     )?;
+                }
+                ComponentItem::ComponentFunc(_) if name == wasi3::SCHEDULER => {
+                    into.func_wrap_concurrent(item, |accessor, (): ()| {
+                        let idle = accessor.with(|mut access| access.get().idle.clone());
+                        Box::pin(async move {
+                            let idle = idle.ok_or_else(|| format_err!("the guest has no tasks"))?;
+                            Ok((idle.wait().await,))
+                        })
+                    })?;
+                }
+                ComponentItem::ComponentFunc(ty) if !interface.functions.contains_key(item) => {
+                    let refusal =
+                        AbortReason::Guest(format!("{name}#{item}: {}", wasi3::left_out(name)));
+                    let refuse = move || ready(Err(refusal.clone().into()));
+                    match ty.async_() {
+                        true => {
+                            into.func_new_concurrent(item, move |_, _, _, _| Box::pin(refuse()))?
+                        }
+                        false => into.func_new_async(item, move |_, _, _, _| Box::new(refuse()))?,
+                    }
                 }
                 ComponentItem::ComponentFunc(_) => {
                     let function = interface.functions.get(item).cloned();
@@ -225,8 +249,10 @@ async fn pass(
         exchange,
         broker,
         memory,
+        idle,
         ..
     } = store.data_mut();
+    let _busy = idle.as_ref().map(Idle::busy);
     let outcome = match exchange {
         _ if let Some(broker) = broker
             && function.id.interface == CONSUMER =>

@@ -41,7 +41,7 @@ impl ResourceNames {
 /// Returns the reason why the function cannot be recorded and replayed.
 pub fn signature(function: &ComponentFunc, names: &ResourceNames) -> Result<FunctionType, String> {
     if function.async_() {
-        return Err("async functions cannot be recorded yet; use a synchronous one".into());
+        return Err("async functions cannot be recorded; use a synchronous one".into());
     }
     let params = function
         .params()

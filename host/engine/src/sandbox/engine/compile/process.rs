@@ -7,7 +7,7 @@
 use super::functions::FunctionCache;
 use super::{CompileLimits, CompilerProcess};
 use crate::sandbox::engine::LoadError;
-use crate::sandbox::engine::WasmEngine;
+use crate::sandbox::engine::{WasmEngine, wasi3};
 use crate::scheduling::threads::use_agent_priority;
 use manes_system::os;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
@@ -30,25 +30,32 @@ const REUSE_BYTES_MIN: usize = 1 << 20;
 const MESSAGE_CHARS_MAX: usize = 4 * 1024;
 
 impl CompilerProcess {
-    /// Compiles `bytes` in a new process and waits for it.
-    pub(super) fn run(&self, bytes: &[u8], split_from: Option<usize>) -> Result<(), LoadError> {
+    /// Does a job for `bytes` in a new process, and returns its standard output.
+    pub(super) fn run(
+        &self,
+        job: &str,
+        bytes: &[u8],
+        split_from: Option<usize>,
+    ) -> Result<Vec<u8>, LoadError> {
         let cost = CompileLimits::of(split_from.unwrap_or(bytes.len()));
         let mut command = os::helper_command(&self.program);
         command
             .arg0("manes")
-            .arg("compile")
+            .arg(job)
             .arg(&self.cache)
             .arg(bytes.len().to_string())
             .args(split_from.map(|whole| whole.to_string()));
         command.current_dir("/");
         command
             .stdin(Stdio::piped())
-            .stdout(Stdio::null())
+            .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         let mut process = command.spawn().map_err(LoadError::NoCompiler)?;
         let input = process.stdin.take();
         let errors = process.stderr.take();
+        let (result, mut returned) = (process.stdout.take(), Vec::new());
         let (output, status) = std::thread::scope(|scope| {
+            scope.spawn(|| result.map(|mut result| result.read_to_end(&mut returned)));
             let (send, receiver) = mpsc::channel();
             let written = scope.spawn(move || {
                 input.map(|mut input| {
@@ -72,7 +79,7 @@ impl CompilerProcess {
             drop(written.join());
             (output, status)
         });
-        interpret_exit(cost, output, status.map_err(LoadError::NoCompiler)?)
+        interpret_exit(cost, output, status.map_err(LoadError::NoCompiler)?).map(|()| returned)
     }
 }
 
@@ -116,6 +123,42 @@ fn interpret_exit(
 /// and exits with code 1.
 pub fn serve(cache: &Path, bytes: usize, split_from: Option<usize>) -> Result<(), String> {
     let whole = split_from.unwrap_or(bytes);
+    let component = receive(bytes, whole)?;
+    let functions = if whole >= REUSE_BYTES_MIN {
+        // Without the functions of earlier components, the compilation only takes longer.
+        FunctionCache::open(cache).ok().flatten()
+    } else {
+        None
+    };
+    let functions = functions.map(|functions| Arc::new(functions) as Arc<dyn CacheStore>);
+    let wasm = WasmEngine::for_compiling(cache, functions).map_err(|error| error.to_string())?;
+    let engine = wasm
+        .engine_for(&component, split_from)
+        .map_err(|error| error.to_string())?;
+    let compiled = Component::from_binary(engine, &component);
+    let_cache_be_tidied(cache);
+    compiled
+        .map(drop)
+        .map_err(|error| shortened(&format!("{error:#}")))
+}
+
+/// The other work of the process: composes the server of `bytes` bytes on standard input, and writes it to standard output.
+///
+/// # Errors
+/// As for [`serve`].
+pub fn serve_composing(bytes: usize) -> Result<(), String> {
+    let composed = wasi3::compose(&receive(bytes, bytes)?).map_err(|why| shortened(&why))?;
+    let mut output = io::stdout().lock();
+    let written = output.write_all(&composed).and_then(|()| output.flush());
+    written.map_err(|error| error.to_string())
+}
+
+fn shortened(message: &str) -> String {
+    message.chars().take(MESSAGE_CHARS_MAX).collect()
+}
+
+/// Sets the limits for a component of the size `whole`, and then reads the input.
+fn receive(bytes: usize, whole: usize) -> Result<Vec<u8>, String> {
     limit(CompileLimits::of(whole))
         .map_err(|error| format!("cannot set the limits of the compiling process: {error}"))?;
     let mut component = Vec::new();
@@ -129,22 +172,7 @@ pub fn serve(cache: &Path, bytes: usize, split_from: Option<usize>) -> Result<()
         let _end = io::stdin().lock().read(&mut [0]);
         std::process::exit(1)
     });
-    let functions = if whole >= REUSE_BYTES_MIN {
-        // Without the functions of earlier components, the compilation only takes longer.
-        FunctionCache::open(cache).ok().flatten()
-    } else {
-        None
-    };
-    let functions = functions.map(|functions| Arc::new(functions) as Arc<dyn CacheStore>);
-    let wasm = WasmEngine::for_compiling(cache, functions).map_err(|error| error.to_string())?;
-    let compiled = Component::from_binary(wasm.engine_for(split_from), &component);
-    let_cache_be_tidied(cache);
-    compiled.map(drop).map_err(|error| {
-        format!("{error:#}")
-            .chars()
-            .take(MESSAGE_CHARS_MAX)
-            .collect()
-    })
+    Ok(component)
 }
 
 /// Gives wasmtime time to clean its cache. About once an hour it deletes old files, on a thread
