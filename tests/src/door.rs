@@ -1,4 +1,4 @@
-//! A small client for the front door. It speaks HTTP/1.0, so each answer ends with its connection.
+//! A small client for the front door. It speaks HTTP/1.0, so each answer ends with its connection, except in [`DoorClient::stream`].
 
 use crate::running::WAIT_TIMEOUT;
 use serde_json::Value;
@@ -41,6 +41,17 @@ impl DoorClient {
     /// Sends a request, and does not wait for the answer. `line` is the method and the path.
     #[must_use]
     pub fn begin(&self, line: &str, headers: &[(&str, &str)], body: &str) -> TcpStream {
+        self.write(&format!("{line} HTTP/1.0"), headers, body)
+    }
+
+    /// Sends a request of HTTP/1.1, whose answer may come in [chunks](DoorReply::chunk).
+    #[must_use]
+    pub fn stream(&self, path: &str, headers: &[(&str, &str)]) -> DoorReply {
+        let headers = [headers, &[("connection", "close")]].concat();
+        DoorReply::read(self.write(&format!("GET {path} HTTP/1.1"), &headers, ""))
+    }
+
+    fn write(&self, line: &str, headers: &[(&str, &str)], body: &str) -> TcpStream {
         let mut stream = TcpStream::connect(&self.address).expect("the host listens");
         stream
             .set_read_timeout(Some(WAIT_TIMEOUT))
@@ -60,7 +71,7 @@ impl DoorClient {
             .map(|(name, value)| format!("{name}: {value}\r\n"))
             .collect();
         stream
-            .write_all(format!("{line} HTTP/1.0\r\n{}\r\n{body}", headers.concat()).as_bytes())
+            .write_all(format!("{line}\r\n{}\r\n{body}", headers.concat()).as_bytes())
             .expect("the request is sent");
         stream
     }
@@ -107,6 +118,29 @@ impl DoorReply {
         let mut text = String::new();
         self.body.read_to_string(&mut text).expect("a body");
         text
+    }
+
+    /// The next chunk of the body. It is empty at the body's end, and `None` if the connection has broken.
+    pub fn chunk(&mut self) -> Option<Vec<u8>> {
+        assert_eq!(self.headers["transfer-encoding"], "chunked");
+        let mut line = String::new();
+        self.body.read_line(&mut line).ok()?;
+        let size = usize::from_str_radix(line.strip_suffix("\r\n")?, 16).expect("a size");
+        let mut chunk = vec![0; size + 2];
+        self.body.read_exact(&mut chunk).ok()?;
+        chunk.truncate(size);
+        Some(chunk)
+    }
+
+    /// The remaining chunks, and whether the body has ended properly.
+    pub fn rest(&mut self) -> (Vec<u8>, bool) {
+        let mut all = Vec::new();
+        loop {
+            match self.chunk() {
+                Some(chunk) if !chunk.is_empty() => all.extend(chunk),
+                end => return (all, end.is_some()),
+            }
+        }
     }
 
     /// The body of an answer that has to have this status. It is null if it is empty.

@@ -8,7 +8,7 @@ type Test = fn() -> Result<()>;
 #[test]
 fn every_fixture_has_its_test() -> Result<()> {
     // The tests are named by path, so that a removed test is a compiler error.
-    let tested: [(&str, Test); 16] = [
+    let tested: [(&str, Test); 17] = [
         (
             "ask",
             crate::tasks::the_outcomes_are_in_the_order_of_the_tasks,
@@ -39,6 +39,10 @@ fn every_fixture_has_its_test() -> Result<()> {
         }),
         ("payer", || {
             crate::models::retries::an_operator_decides_about_an_attempt_that_departs_from_the_record();
+            Ok(())
+        }),
+        ("racer", || {
+            crate::front_door::wasi3::a_server_runs_with_the_proposed_section_and_not_without_its_opt_in();
             Ok(())
         }),
         ("relay", the_relay_passes_its_event_on),

@@ -14,8 +14,10 @@ mod retries;
 mod review;
 mod runs;
 pub(crate) mod served;
+pub(crate) mod streams;
 mod tokens;
 mod transcripts;
+pub(crate) mod wasi3;
 mod webhooks;
 
 use crate::cli::desk::{Desk, Up};
