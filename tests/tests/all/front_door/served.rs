@@ -299,7 +299,7 @@ fn the_manifest_and_the_component_have_to_agree() {
     desk.write_manifest(section);
     manes(&desk, "run site {}").ok();
     manes(&desk, r#"run site {"url":"/"}"#).refuses(3, &["unknown field `url`"]);
-    desk.write_manifest(&section.replace("serve = true", ""));
+    desk.write_manifest(&section.replace("serve = true\nstream = true", ""));
     manes(&desk, "run site {}").refuses(1, &["add `serve = true`"]);
     desk.write_manifest(&section.replace("site.wasm", "greeter.wasm"));
     manes(&desk, "run site {}").refuses(1, &["wasi:http/incoming-handler"]);
