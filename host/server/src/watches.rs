@@ -3,7 +3,7 @@
 
 use manes_format::ids::{ActivationId, FlowId};
 use manes_format::record::{Envelope, RecordKind};
-use manes_ledger::Ledger;
+use manes_ledger::{Ledger, LedgerError, RecordQuery};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Once};
@@ -33,6 +33,18 @@ impl Subject {
         .into_iter()
         .flatten()
     }
+}
+
+/// The positions of a flow's records from `next` on. The index names a record before it can be read, and a reader must not skip it then.
+pub(crate) fn durable_positions(
+    ledger: &Arc<dyn Ledger>,
+    flow: FlowId,
+    next: u64,
+) -> Result<Vec<u64>, LedgerError> {
+    let end = *ledger.durable().borrow();
+    let mut positions = Ledger::positions(&**ledger, &RecordQuery::Flow(flow))?;
+    positions.retain(|position| (next..end).contains(position));
+    Ok(positions)
 }
 
 type Waiting = HashMap<Subject, Vec<Arc<Notify>>>;

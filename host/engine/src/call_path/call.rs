@@ -68,7 +68,7 @@ pub struct CallPath {
     /// The number of the last call.
     pub(super) number: u64,
     /// The number of read and write calls so far.
-    outward: u64,
+    pub(super) outward: u64,
     /// The number of local calls so far.
     pub(super) local: u64,
     pub(super) progress: Progress,
@@ -265,6 +265,11 @@ impl CallPath {
         self.check_size(&function.id, encoded.len())?;
         if !self.journal.is_replaying() {
             self.count(classification.effect)?;
+            if classification.effect == Effect::Read
+                && function.id.interface.starts_with("wasi:io/")
+            {
+                self.progress.stream_reads += 1;
+            }
         }
         // Taken even if the attempt's own records answer, so that a resumed attempt is at the same place.
         let facts = (&self.classifier, &classification.facts);

@@ -11,6 +11,8 @@ pub(super) struct Progress {
     renewed: Renewed,
     renewals: u64,
     is_fuel_due: bool,
+    /// The reads of `wasi:io` since the last piece of a response. With the next one, they no longer count for `calls_max`.
+    pub(super) stream_reads: u64,
 }
 
 impl CallPath {
@@ -37,7 +39,9 @@ impl CallPath {
     ) -> wasmtime::Result<()> {
         self.call(function, vec![piece]).await?;
         self.renew();
-        Ok(self.journal.pass_on_in_turn().await?)
+        self.outward -= std::mem::take(&mut self.progress.stream_reads);
+        self.journal.pass_on_in_turn();
+        Ok(())
     }
 
     fn renew(&mut self) {

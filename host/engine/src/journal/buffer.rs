@@ -40,6 +40,8 @@ pub(super) struct RecordBuffer {
     /// Kept until the next piece is passed on. A task that waits for this piece may be dropped, but
     /// the next piece must still come after it.
     last: Option<PendingAppend>,
+    /// True while a task waits to pass the collected records on.
+    pub(super) is_due: bool,
 }
 
 impl RecordBuffer {
@@ -51,6 +53,7 @@ impl RecordBuffer {
             bytes,
             watched: Vec::new(),
             last: None,
+            is_due: false,
         }
     }
 

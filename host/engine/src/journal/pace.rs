@@ -86,11 +86,26 @@ impl Journal {
         }
     }
 
-    /// Passes the collected records to the ledger as soon as the earlier ones are durable.
-    pub(crate) async fn pass_on_in_turn(&self) -> Result<(), AbortReason> {
-        self.settle().await?;
-        self.submit();
-        Ok(())
+    /// Passes the collected records to the ledger as soon as the earlier ones are durable. The guest goes on meanwhile, so a
+    /// slow ledger gets more records at once.
+    pub(crate) fn pass_on_in_turn(&self) {
+        let earlier = self.with(|mode| {
+            let pieces = &mut mode.live()?.pieces;
+            (!std::mem::replace(&mut pieces.is_due, true)).then(|| pieces.last())
+        });
+        let (Some(earlier), journal) = (earlier, self.clone()) else {
+            return;
+        };
+        tokio::spawn(async move {
+            // The attempt learns of a failure at its next wait for the ledger.
+            let _failed = settled(earlier).await;
+            journal.with(|mode| {
+                if let Some(live) = mode.live().filter(|live| !live.has_ended) {
+                    live.pieces.is_due = false;
+                    live.pieces.submit();
+                }
+            });
+        });
     }
 
     /// Waits until the records that were passed to the ledger are durable.

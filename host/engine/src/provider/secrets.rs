@@ -376,12 +376,16 @@ impl Hider {
         }
     }
 
-    /// Returns the data, except the last bytes, which could be a part of a credential. Their number does not depend on the
-    /// data. Otherwise an agent could find out a credential letter by letter, if the server repeats its guesses.
+    /// Returns the data, except the last bytes, which could be a part of a credential. Their number depends only on the
+    /// data's line breaks. Otherwise an agent could find out a credential letter by letter, if the server repeats its guesses.
     fn take_ready(&mut self) -> Bytes {
         let longest = self.secrets.iter().map(Bytes::len).max();
         let last = longest.unwrap_or_default().saturating_sub(1);
-        self.take(self.held.len().saturating_sub(last))
+        // A streamed event ends with a line break, and must not wait for the next one.
+        let is_line = self.secrets.iter().all(|secret| !secret.contains(&b'\n'));
+        let lines = self.held.iter().rposition(|byte| is_line && *byte == b'\n');
+        let lines = lines.map_or(0, |place| place + 1);
+        self.take(self.held.len().saturating_sub(last).max(lines))
     }
 
     /// Returns all data.
@@ -421,6 +425,15 @@ impl Hider {
 mod tests {
     use super::*;
     use wasmtime_wasi_http::Error;
+
+    #[test]
+    fn whole_lines_are_not_held_back() {
+        for (secret, ready) in [("canary-4711", "*********** a\n"), ("canary-4711 a\nb", "")] {
+            let mut hider = Hider::new(vec![secret.into()]);
+            hider.held.extend_from_slice(b"canary-4711 a\n");
+            assert_eq!(hider.take_ready(), ready);
+        }
+    }
 
     fn secrets() -> SendableSecrets {
         let secrets = SendableSecrets::default();

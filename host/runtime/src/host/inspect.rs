@@ -134,7 +134,10 @@ pub async fn inspect(
     Ok(Inspection {
         tools,
         not_tools,
-        digest: loaded.file_digest,
+        digest: match loaded.tasks {
+            Some(_) => Digest::of(bytes),
+            None => loaded.digest,
+        },
         bytes: bytes.len(),
         role,
         imports: loaded

@@ -237,6 +237,13 @@ impl Connection {
                 .headers_mut()
                 .insert("x-forwarded-proto", http::HeaderValue::from_static("https"));
         }
+        if request.version() < http::Version::HTTP_11 {
+            // Hosts pass a request on in another version.
+            let mark = http::HeaderValue::from_static("true");
+            request
+                .headers_mut()
+                .insert(crate::handlers::served::WHOLE, mark);
+        }
         let probed = self.gateway.probe(request.uri().path());
         if let Some(answer) = probed.or_else(|| request::constant_answer(&request)) {
             return std::future::ready(answer).boxed();

@@ -33,6 +33,8 @@ use tokio::time::sleep;
 
 /// The beginning of the addresses of components.
 pub(crate) const PATH: &str = "/v1/http/";
+/// Marks the request of a client that speaks HTTP/1.0, and so cannot tell a broken connection from the end of a body.
+pub(crate) const WHOLE: &str = "manes-whole";
 /// The longest time for which a client waits.
 const WAIT_MAX: Duration = Duration::from_secs(300);
 /// The time after which a flow with several agents is first searched for its response.
@@ -64,8 +66,9 @@ async fn serve(
         scopes.has_topic(topic)
     })?;
     let server = server(&state.host.manifest(), topic);
-    // In HTTP/1.0, a client cannot tell a broken connection from the end of a body.
-    let streams = matches!(server, Ok((_, true))) && head.version >= Version::HTTP_11;
+    let streams = matches!(server, Ok((_, true)))
+        && head.version >= Version::HTTP_11
+        && !head.headers.contains_key(WHOLE);
     let event = SubmitRequest {
         id: events::idempotency_key(&head.headers)?,
         topic: topic.to_string(),

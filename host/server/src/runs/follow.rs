@@ -5,14 +5,14 @@ use crate::handlers::events::Submitted;
 use crate::handlers::stream::PULSE;
 use crate::principal::Principal;
 use crate::state::HostState;
-use crate::watches::{Subject, Watch};
+use crate::watches::{Subject, Watch, durable_positions};
 use manes_api::{ErrorCode, InputView, RunEnd, RunEvent};
 use manes_engine::content::event::Event;
 use manes_engine::provider::BoxFuture;
 use manes_engine::shared::live_text::DraftReader;
 use manes_format::ids::{Digest, FlowId};
+use manes_ledger::Ledger;
 use manes_ledger::records::Records as _;
-use manes_ledger::{Ledger, RecordQuery};
 use manes_runtime::host::{Host, HostError, SubmissionReceipt};
 use manes_runtime::query::{self, Cursor, FlowProgress, FlowRecord, Subscriptions};
 use serde_json::Value;
@@ -238,8 +238,7 @@ impl Run {
     async fn read(&mut self) -> Result<(), RouteError> {
         let (flow, mut progress) = (self.receipt.flow, std::mem::take(&mut self.progress));
         let read = move |ledger: &Arc<dyn Ledger>| {
-            let mut positions = ledger.positions(&RecordQuery::Flow(flow))?;
-            positions.retain(|position| *position >= progress.next());
+            let positions = durable_positions(ledger, flow, progress.next())?;
             let mut bytes = 0;
             for position in positions {
                 if bytes > PART_BYTES_MAX {

@@ -141,6 +141,8 @@ fn a_piece_arrives_while_the_server_waits_and_a_failure_breaks_the_connection() 
 
         // HTTP/1.0 cannot tell a broken body from a whole one.
         assert_eq!(app.get(&path).headers["content-length"], "12");
+        let passed_on = app.stream(&path, &[("manes-whole", "true")]);
+        assert_eq!(passed_on.headers["content-length"], "12");
     }
 }
 
@@ -196,6 +198,25 @@ fn nothing_leaves_before_a_rule_has_seen_it_or_after_its_token_is_revoked() {
     assert_eq!(reply.chunk().unwrap(), b"secret");
     manes(&desk, "token revoke app").ok();
     assert_eq!(reply.rest(), (Vec::new(), false));
+}
+
+#[test]
+fn many_small_pieces_arrive_whole_within_a_few_calls() {
+    let words = || (0..400).map(|number| format!("w{number} "));
+    let peer = peer(move |_, _, answer| {
+        words().try_for_each(|word| answer.say(&word).map(|()| sleep(Duration::from_millis(1))))
+    });
+    for fixture in BOTH {
+        let desk = served(fixture, &peer, "limits = { calls_max = 450 }");
+        let (_up, app) = start(&desk);
+        let replies = [(); 3].map(|()| app.stream(&format!("/v1/http/web/proxy?{peer}"), &[]));
+        for mut reply in replies {
+            assert!(
+                reply.rest() == (String::from_iter(words()).into(), true),
+                "{fixture}"
+            );
+        }
+    }
 }
 
 fn kill_during_streams(kills: u64) {

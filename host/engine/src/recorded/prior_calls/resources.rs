@@ -97,14 +97,17 @@ pub(super) fn refused_requests(calls: &[ReadCall]) -> HashSet<u64> {
         }
         _ => false,
     };
-    let is_refused = |group: &Group<'_>| group.calls.iter().any(is_refusal);
+    let is_refused = |group: &Group<'_>| {
+        let refusals = group.calls.iter().copied().filter(|call| is_refusal(call));
+        refusals.count() >= group.requests().count().max(1)
+    };
     let groups = without_polls(calls).into_values().filter(is_refused);
     groups
         .flat_map(|group| group.numbers().collect::<Vec<_>>())
         .collect()
 }
 
-/// The groups that no `poll` has joined, so that each contains at most one request.
+/// The groups that no `poll` has joined. Requests still share one if the guest has passed a part of one to another.
 fn without_polls(calls: &[ReadCall]) -> BTreeMap<u64, Group<'_>> {
     collect(
         calls
@@ -173,12 +176,18 @@ impl Group<'_> {
             || self.calls.iter().filter(is_about).any(is_last_use)
     }
 
-    /// The calls that send a request with an effect.
-    fn effects(&self) -> impl Iterator<Item = &&ReadCall> {
-        self.calls.iter().filter(|call| {
-            matches!(call.facts, CallFacts::Http { .. })
-                && is_effect(&call.recorded.function, call.recorded.effect, &call.facts)
+    /// The calls that send a request.
+    fn requests(&self) -> impl Iterator<Item = &&ReadCall> {
+        let calls = self.calls.iter();
+        calls.filter(|call| {
+            call.recorded.effect == Effect::Write && matches!(call.facts, CallFacts::Http { .. })
         })
+    }
+
+    /// Those of them that have an effect.
+    fn effects(&self) -> impl Iterator<Item = &&ReadCall> {
+        self.requests()
+            .filter(|call| is_effect(&call.recorded.function, call.recorded.effect, &call.facts))
     }
 
     /// True for a request that is left to `on-unknown`. The response may be the reason for the retry, so the agent gets
@@ -188,10 +197,21 @@ impl Group<'_> {
             call.recorded.function.name == STATUS
                 && matches!(call.returned, Some(Value::U16(..400)))
         };
-        self.effects().any(|request| {
-            grants.on_unknown(&request.facts) == OnUnknown::Repeat
-                || !self.calls.iter().any(has_succeeded)
-        })
+        let may_recover = |call: &&ReadCall| match (
+            call.recorded.function.name.as_str(),
+            &call.returned,
+        ) {
+            (STATUS, Some(Value::U16(status))) => matches!(status, 408 | 429 | 500..),
+            (RESPONSE, Some(Value::Option(Some(got)))) => {
+                matches!(&**got, Value::Result(Ok(Some(response))) if matches!(**response, Value::Result(Err(_))))
+            }
+            _ => false,
+        };
+        self.calls.iter().any(may_recover)
+            || self.effects().any(|request| {
+                grants.on_unknown(&request.facts) == OnUnknown::Repeat
+                    || !self.calls.iter().any(has_succeeded)
+            })
     }
 }
 

@@ -94,10 +94,6 @@ fn link(server: &[u8]) -> Result<Vec<u8>, Box<dyn Error>> {
     ];
     for (name, bytes) in parts {
         let package = Package::from_bytes(name, None, bytes, graph.types_mut())?;
-        #[expect(
-            clippy::indexing_slicing,
-            reason = "the package was just added to these types"
-        )]
         let world = graph.types()[package.ty()].clone();
         let package = graph.register_package(package)?;
         let instance = graph.instantiate(package);

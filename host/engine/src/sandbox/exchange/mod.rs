@@ -197,8 +197,8 @@ impl Exchange {
         handle
     }
 
-    /// The response after the handler has returned, or why there is none. With `needs_finish`, an open body is incomplete.
-    pub(crate) fn response(mut self, needs_finish: bool) -> Result<Response, String> {
+    /// The response after the handler has returned, or why there is none. In WASI 0.3, an open body is incomplete.
+    pub(crate) fn response(mut self, is_wasi_3: bool) -> Result<Response, String> {
         let sent = self
             .sent
             .ok_or("the server has returned without a response")?;
@@ -228,10 +228,13 @@ impl Exchange {
             Some(announced) if announced != length => Err(format!(
                 "the server has announced a body of {announced} bytes, but has written {length}"
             )),
+            None if draft.body == BodyState::Dropped && is_wasi_3 => {
+                Err("the body of the response has ended with an error, perhaps that of a body which the server passes on".to_owned())
+            }
             None if draft.body == BodyState::Dropped => {
                 Err("the server has dropped the body of its response without `finish`".to_owned())
             }
-            None if draft.body == BodyState::Open && needs_finish => Err(
+            None if draft.body == BodyState::Open && is_wasi_3 => Err(
                 "the body of the response has not ended, and no task of the server can continue"
                     .to_owned(),
             ),

@@ -6,7 +6,7 @@ use super::WAIT_MAX;
 use crate::error::RouteError;
 use crate::principal::Principal;
 use crate::state::HostState;
-use crate::watches::{Subject, Watch};
+use crate::watches::{Subject, Watch, durable_positions};
 use axum::body::Body;
 use futures_util::stream;
 use manes_api::ErrorCode;
@@ -16,7 +16,7 @@ use manes_format::cbor::Item;
 use manes_format::ids::ActivationId;
 use manes_format::record::{EndStatus, Envelope, RecordKind};
 use manes_ledger::records::Records as _;
-use manes_ledger::{Entry, Ledger, RecordQuery};
+use manes_ledger::{Entry, Ledger};
 use manes_runtime::host::SubmissionReceipt;
 use manes_runtime::query;
 use std::collections::VecDeque;
@@ -100,8 +100,7 @@ impl Cursor {
     }
 
     fn read(mut self, ledger: &Arc<dyn Ledger>) -> Result<(Self, Vec<News>), RouteError> {
-        let mut positions = ledger.positions(&RecordQuery::Flow(self.receipt.flow))?;
-        positions.retain(|position| *position >= self.next);
+        let positions = durable_positions(ledger, self.receipt.flow, self.next)?;
         let (mut found, mut bytes) = (Vec::new(), 0);
         for position in positions {
             if bytes > PART_BYTES_MAX {

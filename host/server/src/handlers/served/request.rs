@@ -123,7 +123,7 @@ pub(super) async fn data(
             || CREDENTIALS
                 .iter()
                 .chain(&CONNECTION_HEADERS)
-                .chain(&[USER_HEADER, PREFIX])
+                .chain(&[USER_HEADER, PREFIX, super::WHOLE])
                 .any(|withheld| name == withheld)
     };
     let headers = head
