@@ -68,7 +68,7 @@ def demo(stack: ExitStack, folder: Path, kills: int, is_shared: bool) -> None:
     shop, port = open_shop(stack, folder)
     settings = shop.settings("ORDERS")
     url = f"nats://127.0.0.1:{port}"
-    manes = [program("MANES", "manes"), "--json", *(["--ledger", f"{url}/shop"] if is_shared else [])]
+    manes: list[str | Path] = [program("MANES", "manes"), "--json", *(["--ledger", f"{url}/shop"] if is_shared else [])]
     options: dict[str, Any] = {"cwd": folder, "env": os.environ | {"NATS_URL": url}, "stdout": subprocess.PIPE}
     log = stack.enter_context((folder / "manes.log").open("w"))
 

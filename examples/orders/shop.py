@@ -62,7 +62,7 @@ class Shop:
 
     def consume(self, stream: str, consumer: str) -> list[Message]:
         """Takes and confirms the messages that have arrived."""
-        messages = []
+        messages: list[Message] = []
         while True:
             self.send(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{consumer}", self.inbox, {"batch": 1, "no_wait": True}, {})
             if not (message := self.receive()).reply:
