@@ -412,6 +412,10 @@ impl Replayer {
             _ => (run.status != EndStatus::Done && !diverged)
                 .then(|| format!("{}: {}", run.status.name(), run.message)),
         };
+        let misfits = match divergence.is_some() && past_failure.is_none() {
+            true => journal.misfits().after_divergence(),
+            false => journal.misfits(),
+        };
         let verdict = ReplayReport {
             ended_from_record: ended.is_some()
                 && ((imposed && divergence.is_none() && run.status != expected)
@@ -436,7 +440,7 @@ impl Replayer {
             stderr: run.stderr,
             last_call: run.last_call.map(|call| *call),
             capability: None,
-            shifted_clocks: journal.shifted_clocks(past_failure.is_some() || imposed),
+            shifted_clocks: misfits.shifted(past_failure.is_some() || imposed),
             past_failure,
             would_emit,
             native,

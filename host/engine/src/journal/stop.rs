@@ -37,13 +37,6 @@ impl Journal {
         self.with_cursor(ReplayCursor::misfits).unwrap_or_default()
     }
 
-    /// The clocks whose readings may have gone to other places than in the recorded run. `goes_on` is true for a run that continues after the
-    /// end of the record.
-    #[must_use]
-    pub fn shifted_clocks(&self, goes_on: bool) -> Vec<String> {
-        self.misfits().shifted(goes_on)
-    }
-
     /// Looks at the calls that a replay has not made yet.
     pub(crate) fn with_cursor<T>(&self, read: impl FnOnce(&ReplayCursor) -> T) -> Option<T> {
         self.with(|mode| match mode {

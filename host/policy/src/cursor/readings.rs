@@ -45,6 +45,15 @@ impl Misfits {
         [grade(wall, last_wall), grade(monotonic, last_monotonic)]
     }
 
+    /// The misfits of a run that has diverged. A runtime such as Go's reads the monotonic clock a varying number of times by itself, so
+    /// equal numbers prove nothing about that clock after a new line.
+    #[must_use]
+    pub const fn after_divergence(mut self) -> Self {
+        let [_, monotonic] = &mut self.at_call;
+        *monotonic |= self.follows_reading;
+        self
+    }
+
     /// The names of the clocks whose readings may have shifted. A run that `goes_on` after the record needs further readings anyway.
     #[must_use]
     pub fn shifted(self, goes_on: bool) -> Vec<String> {

@@ -158,7 +158,9 @@ fn report(capability: &ComponentCapability, journal: &Journal, run: CapabilityRu
         calls: run.calls + journal.calls(),
         identical: true,
         fuel: FuelComparison::NotComparable,
-        shifted_clocks: journal.shifted_clocks(matches!(run.end, Some(RunEnd::Fixed { .. }))),
+        shifted_clocks: journal
+            .misfits()
+            .shifted(matches!(run.end, Some(RunEnd::Fixed { .. }))),
         ..ReplayReport::default()
     };
     match run.end {
