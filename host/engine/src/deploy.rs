@@ -526,16 +526,9 @@ pub fn check_capability(loaded: &CompiledComponent) -> Result<(), LoadError> {
 }
 
 fn has_resource(shape: &Shape, resource: &str) -> bool {
-    let has = |inner: &Shape| has_resource(inner, resource);
-    match shape {
-        Shape::Own(name) | Shape::Borrow(name) => name == resource,
-        Shape::List(inner) | Shape::Option(inner) => has(inner),
-        Shape::Tuple(items) => items.iter().any(has),
-        Shape::Record(fields) => fields.iter().any(|(_, field)| has(field)),
-        Shape::Variant(cases) => cases.iter().flat_map(|(_, payload)| payload).any(has),
-        Shape::Result(ok, error) => ok.iter().chain(error).any(|inner| has(inner)),
-        _ => false,
-    }
+    shape.contains(
+        &|part| matches!(part, Shape::Own(name) | Shape::Borrow(name) if name == resource),
+    )
 }
 
 /// True for interfaces that a component provides to other components.

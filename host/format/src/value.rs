@@ -102,6 +102,22 @@ pub enum Shape {
     Borrow(String),
 }
 
+impl Shape {
+    /// True if `test` holds for this type, or for a type inside of it.
+    pub fn contains(&self, test: &dyn Fn(&Self) -> bool) -> bool {
+        let has = |inner: &Self| inner.contains(test);
+        test(self)
+            || match self {
+                Self::List(inner) | Self::Option(inner) => has(inner),
+                Self::Tuple(items) => items.iter().any(has),
+                Self::Record(fields) => fields.iter().any(|(_, field)| has(field)),
+                Self::Variant(cases) => cases.iter().flat_map(|(_, payload)| payload).any(has),
+                Self::Result(ok, error) => ok.iter().chain(error).any(|inner| has(inner)),
+                _ => false,
+            }
+    }
+}
+
 /// The type of a function: named parameters and at most one result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FunctionType {

@@ -201,7 +201,9 @@ impl Host {
         let (mut changes, mut allows) = (Vec::new(), Vec::new());
         if let Some(before) = before {
             let old = self.project(&before.project)?;
-            changes = self.project(&version.project)?.changes(&old);
+            changes = self
+                .project(&version.project)?
+                .changes(&old, &self.context.ledger);
             allows = match plan.manifest.with_project(old) {
                 Ok(old) => plan.manifest.undivided().widenings(
                     &plan.catalog,

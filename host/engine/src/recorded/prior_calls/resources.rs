@@ -224,13 +224,5 @@ fn handles(value: &Value) -> Vec<&Handle> {
 
 /// True if the guest gives up the handles in an argument of this type.
 fn owns(shape: &Shape) -> bool {
-    match shape {
-        Shape::Own(_) => true,
-        Shape::List(inner) | Shape::Option(inner) => owns(inner),
-        Shape::Tuple(parts) => parts.iter().any(owns),
-        Shape::Record(fields) => fields.iter().any(|(_, field)| owns(field)),
-        Shape::Variant(cases) => cases.iter().flat_map(|(_, case)| case).any(owns),
-        Shape::Result(ok, err) => ok.iter().chain(err).any(|inner| owns(inner)),
-        _ => false,
-    }
+    shape.contains(&|part| matches!(part, Shape::Own(_)))
 }
