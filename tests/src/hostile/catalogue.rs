@@ -11,7 +11,10 @@ use manes_format::record::EndStatus::{
 const SCRIPT: GuestSource = Built("script");
 const JUGGLER: GuestSource = Built("juggler");
 const HOSTILE: GuestSource = Built("hostile");
+const RACER: GuestSource = Built("racer");
 
+/// Runs a server for WASI 0.3.
+const SERVED: &[&str] = &["serve = true", r#"wasi = "0.3""#];
 /// Grants every request to the HTTP server.
 const HTTP: &str = r#"http = ["* http://SERVER/"]"#;
 /// Grants reading in the folder of files.
@@ -399,6 +402,50 @@ pub const CONNECTED: &[HostileGuest] = &[
     .granted(&[HTTP]),
 ];
 
+/// Servers for WASI 0.3.
+pub const CONCURRENT: &[HostileGuest] = &[
+    guest(
+        "streams",
+        RACER,
+        r#"{"path":"/streams"}"#,
+        Ends(&[Limit, Deadline]),
+        "creates streams without end",
+    )
+    .granted(SERVED),
+    guest(
+        "futures",
+        RACER,
+        r#"{"path":"/futures"}"#,
+        Ends(&[Limit, Deadline]),
+        "creates futures without end",
+    )
+    .granted(SERVED),
+    guest(
+        "tasks",
+        RACER,
+        r#"{"path":"/tasks"}"#,
+        Ends(&[Limit, Deadline]),
+        "starts 50,000 calls that never return",
+    )
+    .granted(SERVED),
+    guest(
+        "yields",
+        RACER,
+        r#"{"path":"/spin"}"#,
+        Ends(&[Deadline, Limit, OutOfFuel]),
+        "yields to the scheduler without end",
+    )
+    .granted(SERVED),
+    guest(
+        "deadlock",
+        RACER,
+        r#"{"path":"/stuck"}"#,
+        Ends(&[Rejected]),
+        "reads a stream that only it could write",
+    )
+    .granted(SERVED),
+];
+
 /// Guests whose events lead to more and more events.
 pub const MULTIPLYING: &[HostileGuest] = &[
     guest(
@@ -484,9 +531,16 @@ pub const REFUSED: &[HostileGuest] = &[
 
 /// Returns all guests.
 pub fn all() -> impl Iterator<Item = &'static HostileGuest> {
-    [COMPUTING, CALLING, CONNECTED, MULTIPLYING, REFUSED]
-        .into_iter()
-        .flatten()
+    [
+        COMPUTING,
+        CALLING,
+        CONNECTED,
+        CONCURRENT,
+        MULTIPLYING,
+        REFUSED,
+    ]
+    .into_iter()
+    .flatten()
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ fn address(up: &Up) -> String {
 }
 
 /// A port that no other program uses now.
-fn free_port() -> String {
+pub(crate) fn free_port() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     listener
         .local_addr()

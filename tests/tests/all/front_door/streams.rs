@@ -4,6 +4,7 @@ use super::start;
 use crate::cli::cmd::until;
 use crate::cli::desk::Desk;
 use crate::users::manes;
+use crate::waiting::Counter;
 use manes_tests::components;
 use manes_tests::door::DoorReply;
 use manes_tests::seed::{Seed, rotation};
@@ -58,10 +59,26 @@ pub(super) fn peer(
 }
 
 pub(super) fn served(fixture: &str, peer: &str, more: &str) -> Desk {
-    Desk::new(&format!(
+    Desk::new(&section(fixture, peer, more))
+}
+
+pub(crate) fn section(fixture: &str, peer: &str, more: &str) -> String {
+    format!(
         "[agent.web]\ncomponent = {:?}\nsubscribe = ['web']\nserve = true\nstream = true\nwasi = '0.3'\nhttp = ['* http://{peer}/']\n{more}",
         components::path(fixture)
-    ))
+    )
+}
+
+/// A server that says "first ", and "second" only when the counter has reached 1.
+pub(crate) fn held() -> (String, Counter) {
+    let release = Counter::default();
+    let held = release.clone();
+    let peer = peer(move |_, _, answer| {
+        answer.say("first ")?;
+        held.reach(1);
+        answer.say("second")
+    });
+    (peer, release)
 }
 
 /// Waits for the end of a flow, and returns it.

@@ -63,6 +63,19 @@ pub(crate) fn a_server_runs_with_the_proposed_section_and_not_without_its_opt_in
             .stdout
             .contains("already up to date")
     );
+    desk.write_manifest(&format!("{section}\nattempts = 2"));
+    assert_eq!(
+        manes(&desk, "deploy").json()["changes"],
+        json!(["[agent.web] attempts"])
+    );
+}
+
+#[test]
+fn the_adapter_forbids_the_same_headers_as_the_host() {
+    let source = repository().join("guests/wasi3/adapter/src/fields.rs");
+    let source = String::from_iter(std::fs::read_to_string(source).unwrap().split_whitespace());
+    let list = manes_engine::content::http::CONNECTION_HEADERS.map(|name| format!("{name:?},"));
+    assert!(source.contains(&format!("=[{}];", list.concat())));
 }
 
 fn race(runs: usize) {
@@ -120,6 +133,11 @@ fn the_golden_races_still_replay() {
 
 #[test]
 fn a_retry_continues_from_the_record_of_concurrent_requests() {
+    retry_concurrent_requests("racer");
+    retry_concurrent_requests("site");
+}
+
+fn retry_concurrent_requests(fixture: &str) {
     let posts = Arc::new(AtomicU32::new(0));
     let counter = posts.clone();
     let peer = peer(move |_, head, answer| {
@@ -127,7 +145,7 @@ fn a_retry_continues_from_the_record_of_concurrent_requests() {
         sleep(Duration::from_millis(200));
         answer.say("ok")
     });
-    let desk = served("racer", &peer, "attempts = 2");
+    let desk = served(fixture, &peer, "attempts = 2");
     let failed = run(&desk, &format!("/trap?{peer}"))
         .arg("--json")
         .exits(3)

@@ -143,6 +143,11 @@ async fn a_guest_with_granted_files_or_requests_is_stopped() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_server_for_wasi_0_3_is_stopped() -> Result<()> {
+    attack(catalogue::CONCURRENT).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_flow_that_multiplies_itself_is_stopped() -> Result<()> {
     for guest in catalogue::MULTIPLYING {
         let ground = TestGround::new().await?;

@@ -1,6 +1,7 @@
 //! Any door takes any request.
 
 use super::{CLERK, Service};
+use crate::front_door::streams::{held, section};
 use crate::models::mock::{Mock, Reply};
 use manes_partitions::{home_of, is_decided};
 use serde_json::{Value, json};
@@ -168,4 +169,19 @@ fn a_client_keeps_its_rights_on_the_way() {
     service
         .manes(0, "token create slow --read --rate 1")
         .refuses(2, &["at least 2"]);
+}
+
+#[test]
+fn a_response_streams_through_the_door_of_another_partition() {
+    let (peer, release) = held();
+    let service = Service::new(2, &[&section("site", &peer, "")]);
+    let token = service.token("app --topics web");
+    let user = service.user(1);
+    let path = format!("/v1/http/web/proxy?{peer}");
+    let mut reply = service
+        .door(0, &token)
+        .stream(&path, &[("manes-user", &user)]);
+    assert_eq!(reply.chunk().unwrap(), b"first ");
+    release.add();
+    assert_eq!(reply.rest(), (b"second".to_vec(), true));
 }

@@ -234,3 +234,37 @@ async fn one_flow_holds_each_of_its_attempts_once() -> Result<()> {
     );
     Ok(())
 }
+
+#[tokio::test]
+async fn a_divergence_of_wasi_0_3_under_another_engine_names_the_scheduler() -> Result<()> {
+    let host = TestHost::new().agent("web", "racer").subscribe("web");
+    let host = host
+        .line("serve = true")
+        .line("wasi = '0.3'")
+        .start_memory()
+        .await?;
+    let flow = host
+        .send("web", &json!({ "path": "/race?127.0.0.1:1" }))
+        .await?;
+    let mut attempt = host
+        .record(flow.flow)?
+        .attempts
+        .pop()
+        .context("one attempt")?;
+    attempt.calls.pop();
+    let difference = async |attempt: &AttemptRecord| {
+        replayed(&host, attempt)
+            .await?
+            .difference
+            .context("a difference")
+    };
+    ensure!(!difference(&attempt).await?.contains("scheduler"));
+    let deployment = attempt.deployment.as_mut().context("recorded")?;
+    let other = DeploymentBody {
+        engine: Digest([7; 32]),
+        ..DeploymentBody::of(deployment).context("a body")?
+    };
+    deployment.body = Some(other.encode().into());
+    ensure!(difference(&attempt).await?.contains("its scheduler"));
+    Ok(())
+}

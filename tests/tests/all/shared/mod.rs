@@ -23,6 +23,7 @@ mod restore;
 mod results;
 pub(crate) mod server;
 mod settings;
+mod streams;
 mod subjects;
 mod sums;
 mod versions;
