@@ -497,6 +497,16 @@ impl Journal {
         body: Vec<u8>,
         keep: bool,
     ) -> (Digest, Result<(), AbortReason>) {
+        self.push_after(Vec::new(), (envelope, body, keep), None)
+    }
+
+    /// Likewise, in one piece with the records of `more`. Another task may submit the collected records at any other moment.
+    fn push_after(
+        &self,
+        more: Vec<Record>,
+        (envelope, body, keep): (Envelope, Vec<u8>, bool),
+        late: Option<&LateOutcomes>,
+    ) -> (Digest, Result<(), AbortReason>) {
         if let Some(capability) = maker(&envelope).filter(|_| !keep) {
             self.note_gap(capability);
         }
@@ -507,7 +517,15 @@ impl Journal {
                 return (leaf, Ok(()));
             };
             let bytes = stored_bytes(&record);
-            live.pieces.push(record);
+            if !more.is_empty() && live.pieces.is_complete() {
+                live.pieces.submit();
+            }
+            more.into_iter()
+                .chain([record])
+                .for_each(|record| live.pieces.push(record));
+            if let Some(late) = late {
+                live.pieces.watch(leaf, self.subject.flow, late);
+            }
             (leaf, live.count(bytes))
         })
     }
@@ -678,38 +696,22 @@ impl Journal {
         };
         let keep = is_kept(call, &body);
         let has_returned = matches!(end, CallEnd::Returned(_));
-        let has_more = self.with(|mode| {
-            let Some(live) = mode.live() else {
-                return false;
-            };
+        let more = self.with(|mode| {
+            let live = mode.live()?;
             live.calls += 1;
             live.announced.retain(|(leaf, _)| Some(*leaf) != intent);
             // These records belong to the call for which the agent waits.
-            if call.started.is_some() || call.parent.is_some() {
-                return false;
-            }
-            let more = std::mem::take(&mut live.with_outcome);
-            if !has_returned || more.is_empty() {
-                return false;
-            }
-            if live.pieces.is_complete() {
-                live.pieces.submit();
-            }
-            more.into_iter().for_each(|record| live.pieces.push(record));
-            true
+            let is_awaited = call.started.is_none() && call.parent.is_none();
+            is_awaited.then(|| std::mem::take(&mut live.with_outcome))
         });
+        let more = more.filter(|_| has_returned).unwrap_or_default();
+        let has_more = !more.is_empty();
         // An outcome with further records cannot arrive alone.
         let late =
             self.subject.shared.late.as_ref().filter(|_| {
                 has_returned && !has_more && intent.is_some() && may_be_late(&envelope)
             });
-        let (leaf, counted) = self.push(envelope, body, keep);
-        if let Some(late) = late {
-            self.with(|mode| {
-                mode.live()
-                    .map(|live| live.pieces.watch(leaf, self.subject.flow, late))
-            });
-        }
+        let (_, counted) = self.push_after(more, (envelope, body, keep), late);
         // The router has to learn about new tasks, and a leader about the end of a reservation.
         let ends_reservation = call.charge.is_some() && self.subject.budget_leader().is_some();
         if has_more || ends_reservation || (intent.is_some() && call.effect == Effect::Write) {

@@ -219,7 +219,7 @@ fn nothing_leaves_before_a_rule_has_seen_it_or_after_its_token_is_revoked() {
 
 #[test]
 fn many_small_pieces_arrive_whole_within_a_few_calls() {
-    let words = || (0..400).map(|number| format!("w{number} "));
+    let words = || (0..700).map(|number| format!("w{number} "));
     let peer = peer(move |_, _, answer| {
         words().try_for_each(|word| answer.say(&word).map(|()| sleep(Duration::from_millis(1))))
     });
