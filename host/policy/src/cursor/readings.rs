@@ -27,6 +27,8 @@ pub struct Misfits {
     at_end: [bool; 2],
     /// True if a new line has come right after a reading.
     follows_reading: bool,
+    /// True if the record contains a reading of the monotonic clock.
+    has_monotonic: bool,
 }
 
 impl Misfits {
@@ -50,7 +52,7 @@ impl Misfits {
     #[must_use]
     pub const fn after_divergence(mut self) -> Self {
         let [_, monotonic] = &mut self.at_call;
-        *monotonic |= self.follows_reading;
+        *monotonic |= self.follows_reading && self.has_monotonic;
         self
     }
 
@@ -140,6 +142,8 @@ impl Readings {
             let line = lines.add(&call.function, &call.args);
             readings.lines.extend(line.map(|line| (call.number, line)));
         }
+        let [_, monotonic] = &readings.clocks;
+        readings.misfits.has_monotonic = !monotonic.recorded.is_empty();
         readings
     }
 

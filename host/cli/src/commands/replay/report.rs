@@ -41,7 +41,7 @@ fn name(report: &ReplayReport) -> String {
 fn shifted_clocks(report: &ReplayReport) -> Option<Vec<String>> {
     report.shifted_clocks.first()?;
     Some(vec![format!(
-        "clock readings have shifted: this build of {} reads the {} more or less often than the recorded one, so it may compute other times",
+        "clock readings have shifted: this build of {} may read the {} more or less often than the recorded one, and so compute other times",
         name(report),
         report.shifted_clocks.join(" and the ").replace('-', " ")
     )])
