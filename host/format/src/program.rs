@@ -13,8 +13,6 @@ const HEADER: &[u8] = b"\0asm\x0d\0\x01\0";
 const SECTION_NAME: &[u8] = b"\x0dmanes:program";
 /// The bytes of a stub before the digest: the header, and the beginning of a custom section.
 const STUB: &[u8] = b"\0asm\x0d\0\x01\0\0\x32\x11manes:interpreter";
-/// The beginning of the last section of a server that the host has composed with its adapter. The server's digest follows.
-pub const ORIGIN: &[u8] = b"\x00\x2d\x0cmanes:origin";
 
 /// The parts of a component that ends with a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -103,13 +101,6 @@ pub fn artifacts(component: &[u8]) -> Vec<Cow<'_, [u8]>> {
 #[must_use]
 pub fn component_digest(component: &[u8]) -> Digest {
     Digest::of(&artifacts(component).pop().unwrap_or_default())
-}
-
-/// The digest of the file from which the host has composed this component, if it has.
-#[must_use]
-pub fn origin(component: &[u8]) -> Option<Digest> {
-    let (rest, digest) = component.split_last_chunk()?;
-    rest.ends_with(ORIGIN).then_some(Digest(*digest))
 }
 
 /// The interpreter that an artifact needs, if it is a stub.

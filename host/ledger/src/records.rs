@@ -30,14 +30,6 @@ pub trait Records {
     /// The ledger is damaged, or the disk cannot be read.
     fn artifact(&self, digest: &Digest) -> Result<Option<Bytes>, LedgerError>;
 
-    /// The digest of the file from which a stored component was loaded. It differs only for a server for WASI 0.3.
-    fn file_digest(&self, component: &Digest) -> Digest {
-        let stored = self.artifact(component).ok().flatten();
-        stored
-            .and_then(|bytes| program::origin(&bytes))
-            .unwrap_or(*component)
-    }
-
     /// The component with this digest, if all its artifacts are stored.
     ///
     /// # Errors

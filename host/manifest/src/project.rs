@@ -3,7 +3,6 @@
 
 use crate::{Manifest, storable, text_file};
 use manes_format::ids::Digest;
-use manes_ledger::records::Records;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -31,9 +30,10 @@ impl Project {
         serde_json::json!(self).to_string().into_bytes()
     }
 
-    /// What differs from `before`, for people. It names keys, and of their values only `tools` and `restrict`.
+    /// What differs from `before`, for people. It names keys, and of their values only `tools` and `restrict`. `runs_alike` knows
+    /// the components whose files differ, and give the same code.
     #[must_use]
-    pub fn changes(&self, before: &Self, records: &impl Records) -> Vec<String> {
+    pub fn changes(&self, before: &Self, runs_alike: impl Fn(&str) -> bool) -> Vec<String> {
         let [old, new] = [before, self].map(|project| sections(&project.manifest));
         let in_manifest = differing(&old, &new).map(|name| match (old.get(name), new.get(name)) {
             (Some(old), Some(new)) => {
@@ -62,13 +62,12 @@ impl Project {
             (_, None) => format!("{name} removed"),
         });
         let files = differing(&before.files, &self.files).map(|path| path.display().to_string());
-        let is_other_file = |name: &&String| {
-            let file = |project: &Self| Some(records.file_digest(project.components.get(*name)?));
-            file(before)
-                .zip(file(self))
-                .is_some_and(|(old, new)| old != new)
+        let is_in_both = |name: &&String| {
+            before.components.contains_key(*name) && self.components.contains_key(*name)
         };
-        let code = differing(&before.components, &self.components).filter(is_other_file);
+        let code = differing(&before.components, &self.components)
+            .filter(is_in_both)
+            .filter(|name| !runs_alike(name));
         in_manifest
             .chain(files)
             .chain(code.map(|name| format!("the code of {name}")))

@@ -61,8 +61,7 @@ impl Manifest {
                     .ok()
                     .map(|bytes| component_digest(&bytes))
             };
-            let digest = *digests.entry(path.to_owned()).or_insert_with(read);
-            digest.is_some_and(|file| file == *component || file == records.file_digest(component))
+            *digests.entry(path.to_owned()).or_insert_with(read) == Some(*component)
         };
         for mut body in in_force {
             self.use_own_folders(&mut body);

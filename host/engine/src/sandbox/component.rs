@@ -18,7 +18,7 @@ use crate::sandbox::engine::{
 use crate::sandbox::interpose::{self, shape};
 use crate::sandbox::store_data::StoreData;
 use manes_format::ids::Digest;
-use manes_format::program::{ProgramParts, origin};
+use manes_format::program::ProgramParts;
 use manes_policy::function::{FunctionId, compatible};
 use manes_policy::host_package::HostPackage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -185,7 +185,7 @@ impl CompiledComponent {
             server: Server::of(wasm, &component, [&imports, &exports], resources),
             functions: ExportedFunctions::new(&exports, bare.collect(), &comments),
             digest,
-            file_digest: origin(bytes).filter(|_| has_tasks).unwrap_or(digest),
+            file_digest: wasi3::origin(bytes).filter(|_| has_tasks).unwrap_or(digest),
             engine: wasm.fingerprint_of(engine),
             bytes: bytes.len(),
             imports: Arc::new(imports),

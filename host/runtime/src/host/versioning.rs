@@ -201,9 +201,15 @@ impl Host {
         let (mut changes, mut allows) = (Vec::new(), Vec::new());
         if let Some(before) = before {
             let old = self.project(&before.project)?;
-            changes = self
-                .project(&version.project)?
-                .changes(&old, &self.context.ledger);
+            // A version can name a server for WASI 0.3 by its file, or as it runs with the adapter.
+            let (next, running) = (plan.components.digests(), registry.components.digests());
+            let is_running = registry.versions.active == Some(before);
+            let runs_alike = |name: &str| {
+                let next = next.get(name);
+                next == old.components.get(name)
+                    || (is_running && next.is_some() && next == running.get(name))
+            };
+            changes = self.project(&version.project)?.changes(&old, runs_alike);
             allows = match plan.manifest.with_project(old) {
                 Ok(old) => plan.manifest.undivided().widenings(
                     &plan.catalog,

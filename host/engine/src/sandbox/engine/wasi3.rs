@@ -5,7 +5,6 @@
 use super::{Compiler, LoadError, WasmEngine, structure};
 use crate::content::http::HANDLER_0_3;
 use manes_format::ids::Digest;
-use manes_format::program::ORIGIN;
 use std::borrow::Cow;
 use std::error::Error;
 use wac_graph::types::Package;
@@ -18,6 +17,8 @@ const FRONT: &[u8] = include_bytes!("../../../wasi3/front.wasm");
 /// The import and the export of the front.
 pub(crate) const SCHEDULER: &str = "manes:wasi3/scheduler@0.1.0";
 pub(crate) const SERVER: &str = "manes:wasi3/server@0.1.0";
+/// The beginning of the last section of a composed component: its id and size, and its name. The digest of the server follows.
+const ORIGIN: &[u8] = b"\x00\x2d\x0cmanes:origin";
 const IMPORT_SECTION: u8 = 10;
 const EXPORT_SECTION: u8 = 11;
 
@@ -45,6 +46,12 @@ pub(crate) fn is_composed(component: &[u8]) -> bool {
     let lists = sections(component, IMPORT_SECTION).flat_map(ComponentImportSectionReader::new);
     let mut imports = lists.flat_map(|list| list.into_iter().map_while(Result::ok));
     imports.any(|import| import.name.name == SCHEDULER)
+}
+
+/// The digest of the server in a composed component.
+pub(crate) fn origin(component: &[u8]) -> Option<Digest> {
+    let (rest, digest) = component.split_last_chunk()?;
+    rest.ends_with(ORIGIN).then_some(Digest(*digest))
 }
 
 /// The component that a host runs and stores for these bytes. Only a server for WASI 0.3 changes.
