@@ -1,7 +1,7 @@
 //! Finds the skills in a role's folders. Each folder becomes a skill, a warning or an error.
 
 use crate::folder::{Folder, INSTRUCTIONS};
-use crate::header::Header;
+use crate::header::{Header, OPT_OUT};
 use anyhow::{Context as _, Result, bail, ensure};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -81,6 +81,7 @@ impl Catalog {
         let Header {
             name,
             description,
+            is_offered,
             flaws,
         } = folder
             .text(INSTRUCTIONS.as_ref())
@@ -91,6 +92,11 @@ impl Catalog {
                 )
             })
             .with_context(|| format!("{file:?}"))?;
+        if !is_offered {
+            self.warnings
+                .push(format!("{root:?} is left out, because it sets `{OPT_OUT}`"));
+            return Ok(());
+        }
         if let Some(other) = self.skills.get(&name).map(|other| &other.folder.root) {
             ensure!(
                 other == root,

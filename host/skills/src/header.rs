@@ -1,9 +1,11 @@
-//! The YAML at the top of a `SKILL.md`. Only its name and its description mean something to the host.
+//! The YAML at the top of a `SKILL.md`. Only its name, its description and [`OPT_OUT`] mean something to the host.
 
 use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
 
 const FENCE: &str = "---";
+/// The specification lacks this key, but many clients know it.
+pub(crate) const OPT_OUT: &str = "disable-model-invocation";
 const NAME_CHARS_MAX: usize = 64;
 const DESCRIPTION_CHARS_MAX: usize = 1024;
 
@@ -12,12 +14,16 @@ const DESCRIPTION_CHARS_MAX: usize = 1024;
 struct Fields {
     name: Option<String>,
     description: Option<String>,
+    #[serde(rename = "disable-model-invocation")]
+    opt_out: Option<serde_norway::Value>,
 }
 
 pub(crate) struct Header {
     pub(crate) name: String,
     /// One line.
     pub(crate) description: String,
+    /// False if only a person may start it.
+    pub(crate) is_offered: bool,
     /// What its author should correct, although the skill works.
     pub(crate) flaws: Vec<String>,
 }
@@ -36,6 +42,12 @@ impl Header {
         let fields: Fields = serde_norway::from_str(&format!("\n{}", yaml.join("\n")))
             .or_else(|error| lenient(yaml).ok_or(error))
             .context("its header is not valid YAML")?;
+        let is_offered = fields.opt_out.as_ref().is_none_or(|value| {
+            let is_no = |text: &str| ["false", "no", "off"].contains(&&*text.to_lowercase());
+            value.as_bool() == Some(false)
+                || value.as_u64() == Some(0)
+                || value.as_str().is_some_and(is_no)
+        });
         let [name, description] =
             [fields.name, fields.description].map(|value| one_line(&value.unwrap_or_default()));
         ensure!(
@@ -67,6 +79,7 @@ impl Header {
         Ok(Self {
             name,
             description,
+            is_offered,
             flaws,
         })
     }
@@ -108,6 +121,7 @@ fn lenient(yaml: &[&str]) -> Option<Fields> {
     yaml.iter().all(is_in_entry).then_some(Fields {
         name: Some(value("name")?),
         description: Some(value("description")?),
+        opt_out: written(yaml, OPT_OUT).and_then(|value| serde_norway::from_str(&value).ok()),
     })
 }
 

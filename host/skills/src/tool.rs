@@ -180,10 +180,17 @@ impl ToolSource for SkillTool {
     type State = ();
 
     fn list(&self) -> Vec<Tool> {
+        // Providers refuse an empty list of choices.
+        let skill = match Vec::from_iter(self.catalog.skills.keys()) {
+            names if names.is_empty() => {
+                json!({ "type": "string", "description": "There is no skill at present." })
+            }
+            names => json!({ "type": "string", "enum": names }),
+        };
         let parameters = json!({
             "type": "object",
             "properties": {
-                "skill": { "type": "string", "enum": Vec::from_iter(self.catalog.skills.keys()) },
+                "skill": skill,
                 "file": { "type": "string", "description": "A text file, relative to the skill's folder. Leave it out to read the instructions." },
             },
             "required": ["skill"],

@@ -6,6 +6,7 @@ mod form;
 mod history;
 mod recall;
 mod room;
+mod skills;
 mod turn;
 
 use history::History;

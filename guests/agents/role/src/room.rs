@@ -3,6 +3,7 @@
 //! A provider's cache holds the beginning of a conversation, and is lost from the first change on. So with `history_steps`, turns stay as they are until
 //! the room is full, and then they give up most of it at once.
 
+use crate::skills::Loaded;
 use crate::turn::{Call, Turn};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
@@ -29,12 +30,13 @@ const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
 
 /// Shortens and removes turns until they fit. Returns the number of the oldest ones that it has removed.
 pub(crate) fn fit(turns: &mut Vec<Turn>, room: usize, in_steps: bool) -> usize {
-    let count = turns.len();
+    let (count, skills) = (turns.len(), Loaded::take(turns));
     if size(turns) > room && in_steps {
         fit_in_steps(turns, room);
     } else {
         fit_closely(turns, room);
     }
+    skills.put_back(turns);
     for turn in &mut *turns {
         while serde_json::to_string(turn).is_ok_and(|json| json.len() > ENTRY_BYTES_MAX) {
             shrink(turn, false);
