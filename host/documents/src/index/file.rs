@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A part of the file's name. It must change with the tables, and with the way in which files become passages.
-const VERSION: u32 = 5;
+const VERSION: u32 = 6;
 /// The time to wait for another process that writes.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(120);
 const TABLES: &str = "

@@ -12,6 +12,8 @@ pub(super) struct Group<'a> {
     pub(super) notes: Vec<&'a Line>,
     pub(super) labels: &'a [Line],
     pub(super) rows: &'a [Line],
+    /// True if the single texts before these rows may belong to the row above them. They have stayed there, in the order of the page.
+    pub(super) continues: bool,
 }
 
 pub(super) fn split<'a>(body: &'a [Line], titles: &'a [Line]) -> Vec<Group<'a>> {
@@ -41,18 +43,25 @@ pub(super) fn split<'a>(body: &'a [Line], titles: &'a [Line]) -> Vec<Group<'a>> 
         a.number > start
             && (b.gap > 0 || a.is_emphasized() && !b.is_emphasized() && a.count(Kind::Amount) > 0)
     };
-    let (mut groups, mut open, mut titles) =
-        (Vec::new(), Vec::<&Line>::new(), Vec::from_iter(titles));
-    let mut is_closed = false;
+    let (mut groups, mut open, mut titles) = (
+        Vec::<Group<'_>>::new(),
+        Vec::<&Line>::new(),
+        Vec::from_iter(titles),
+    );
+    let (mut is_closed, mut end) = (false, 0);
     for lines in body.chunk_by(|a, b| is_label(a) || !is_label(b) && !ends(a, b)) {
         let count = lines.iter().take_while(|line| is_label(line)).count();
+        let first_line = end;
+        end += lines.len();
         let (list, lines) = lines.split_at(count.saturating_sub(LABELS_MAX));
         let (labels, rows) = lines.split_at(count - list.len());
+        let earlier = groups.len();
         groups.extend((!list.is_empty()).then(|| Group {
             titles: titles.clone(),
             notes: Vec::new(),
             labels: &[],
             rows: list,
+            continues: false,
         }));
         for label in labels
             .iter()
@@ -90,18 +99,18 @@ pub(super) fn split<'a>(body: &'a [Line], titles: &'a [Line]) -> Vec<Group<'a>> 
             notes: notes.collect(),
             labels,
             rows,
+            continues: !is_certain,
         };
         open = group.notes.iter().copied().chain(labels).collect();
         if !is_certain {
             // The labels stand in their own place once, and are notes from then on.
-            let (near, far) = lines.split_at(lines.len().min(labels.len() + 3));
-            groups.push(Group {
-                titles: titles.clone(),
-                notes: std::mem::replace(&mut group.notes, open.clone()),
-                labels: &[],
-                rows: near,
-            });
-            (group.labels, group.rows) = (&[], far);
+            groups.truncate(earlier);
+            if let Some(above) = groups.last_mut() {
+                above.rows = body
+                    .get(first_line - above.rows.len()..first_line + count)
+                    .unwrap_or(above.rows);
+            }
+            (group.notes, group.labels) = (open.clone(), &[]);
         }
         groups.push(group);
         // An emphasized row with amounts is the total of this group, or begins the next one.

@@ -9,6 +9,8 @@ use manes_search::{PASSAGE_BYTES_MAX, passages, pieces};
 
 const NO_HEADER: &str = "(The header of these rows is not known.)\n";
 const CAPTION_BYTES_MAX: usize = 360;
+/// Of a longer note above a table, each text repeats only the beginning.
+const TITLE_BYTES_MAX: usize = 240;
 const LABELS_BYTES_MAX: usize = 260;
 
 /// Writes the sections of one grid. Short ones without a header share a text.
@@ -37,13 +39,13 @@ pub(super) fn write(sections: &[Section<'_>]) -> Vec<String> {
 
 fn write_section(section: &Section<'_>, is_alone: bool) -> Vec<String> {
     let titles = Vec::from_iter(section.titles.iter().map(plain));
-    let caption = fitting(&titles, CAPTION_BYTES_MAX);
+    let caption = caption(section.titles.iter());
     let mut texts = Vec::new();
-    if caption.len() < titles.len() || section.body.is_empty() {
+    if caption != titles.concat() || section.body.is_empty() {
         texts.extend(passages(&titles.concat()).map(str::to_owned));
     }
     let mut lead = Lead {
-        caption: caption.concat(),
+        caption,
         columns: columns(section),
         ..Lead::default()
     };
@@ -127,10 +129,24 @@ fn columns(section: &Section<'_>) -> Vec<usize> {
 
 /// Writes rows below the labels of their groups.
 fn write_groups(body: &[Line], mut lead: Lead, titles: &[Line]) -> Vec<String> {
-    let mut texts = Vec::new();
+    // A row that is spread over several texts leaves only some names of columns in the last one.
+    let (mut texts, mut is_whole) = (Vec::<String>::new(), false);
     for group in groups::split(body, titles) {
-        let titles = Vec::from_iter(group.titles.iter().copied().map(plain));
-        lead.caption = fitting(&titles, CAPTION_BYTES_MAX).concat();
+        if group.continues
+            && let Some(last) = texts.last_mut()
+        {
+            let rows = String::from_iter(
+                group
+                    .rows
+                    .iter()
+                    .map(|line| format!("\n{}", lead.line(line))),
+            );
+            if last.len() + rows.len() <= PASSAGE_BYTES_MAX && is_whole {
+                *last += &rows;
+                continue;
+            }
+        }
+        lead.caption = caption(group.titles.iter().copied());
         let note = |line: &&Line| {
             format!(
                 "(Further up, row {} says: {})\n",
@@ -147,12 +163,34 @@ fn write_groups(body: &[Line], mut lead: Lead, titles: &[Line]) -> Vec<String> {
         }
         lead.labels = kept.concat();
         texts.extend(lead.texts(group.rows));
+        is_whole = texts
+            .last()
+            .is_some_and(|text| text.starts_with(&lead.top()));
     }
     texts
 }
 
 fn plain(line: &Line) -> String {
     Vec::from_iter(line.values()).join(" ") + "\n"
+}
+
+fn caption<'a>(titles: impl Iterator<Item = &'a Line>) -> String {
+    let mut titles = Vec::from_iter(titles.map(plain));
+    if titles.concat().len() > CAPTION_BYTES_MAX {
+        for title in titles
+            .iter_mut()
+            .filter(|title| title.len() > TITLE_BYTES_MAX)
+        {
+            // A cut inside a word could change a number.
+            let begin = title.split_at(title.floor_char_boundary(TITLE_BYTES_MAX)).0;
+            *title = begin
+                .rsplit_once(' ')
+                .map_or(begin, |(words, _)| words)
+                .to_owned()
+                + " …\n";
+        }
+    }
+    fitting(&titles, CAPTION_BYTES_MAX).concat()
 }
 
 /// As many of the last texts as fit.
@@ -243,7 +281,18 @@ impl Lead {
         let runs = lines.chunk_by(|(_, a), (_, b)| fits(a) && fits(b));
         runs.flat_map(|run| match run {
             [(line, text)] if !fits(text) => self.divide(line),
-            _ => pack(&top, run.iter().map(|(_, text)| text.as_str())),
+            _ => {
+                // Single texts may be the details of the row above them.
+                let units = run
+                    .chunk_by(|_, (next, _)| next.is_label())
+                    .flat_map(|unit| {
+                        let lines = Vec::from_iter(unit.iter().map(|(_, text)| text.clone()));
+                        Some(lines.join("\n"))
+                            .filter(|whole| fits(whole))
+                            .map_or(lines, |whole| vec![whole])
+                    });
+                pack(&top, Vec::from_iter(units).iter().map(String::as_str))
+            }
         })
         .collect()
     }

@@ -220,13 +220,9 @@ impl Block<'_> {
                 .first()
                 .zip(line.first())
                 .is_some_and(|(start, rest)| {
-                    let word = rest.words.first().map_or(0.0, |(from, to)| to - from);
-                    let is_full = start.words.len() > 3
-                        && start.area.x1 + word > self.margin
-                        && (start.area.x0 - rest.area.x0).abs() < 1.0;
                     !start.text.ends_with(':')
                         && start.style.is_bold == rest.style.is_bold
-                        && (is_full || rest.text.starts_with(char::is_lowercase))
+                        && rest.text.starts_with(char::is_lowercase)
                 });
         // A cell is drawn with all its lines before the next cell.
         let (short, long) = if line.len() < above.len() {

@@ -5,6 +5,7 @@ use super::grid::Grid;
 use super::phrase::{Phrase, bounds, gap, overlap, rows};
 use super::{aligned, blocks, ruled};
 use crate::outline::Outline;
+use manes_search::PASSAGE_BYTES_MAX;
 use pdfrum_common::kurbo::Rect;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -153,7 +154,7 @@ impl Page {
         })
     }
 
-    /// Gives a grid the short lines directly above it. Returns the id of the phrase behind which it is read.
+    /// Gives a grid the short lines directly above it, or else the note between it and a title that stands out. Returns the id of the phrase behind which it is read.
     fn entitle(&self, grid: &mut Grid, taken: &mut BTreeSet<usize>, usual: u8) -> usize {
         let area = grid.area;
         let above = rows(self.phrases.iter().filter(|phrase| {
@@ -163,6 +164,7 @@ impl Page {
             area.y0,
             grid.phrases.iter().copied().min().unwrap_or_default(),
         );
+        let mut note = None::<Vec<&Phrase>>;
         for lines in above
             .chunk_by(|a, b| {
                 gap(a, b) < 0.6
@@ -177,23 +179,34 @@ impl Page {
             {
                 break;
             }
+            let text = joined(&phrases, " ");
+            let is_heading = lines.iter().any(|line| large(line, usual).is_some());
+            let is_row = lines.iter().any(|line| line.len() > 2);
+            let is_title = !is_heading
+                && !is_row
+                && text.len() <= TITLE_BYTES_MAX
+                && !text.ends_with('.')
+                && grid.titles.len() + lines.len() <= TITLE_LINES_MAX;
+            if let Some(note) = note.take() {
+                if !is_heading && !phrases.iter().all(|phrase| phrase.style.is_bold) {
+                    break;
+                }
+                grid.titles.insert(0, joined(&note, " "));
+                taken.extend(note.iter().map(|phrase| phrase.id));
+            }
             place = phrases
                 .iter()
                 .map(|phrase| phrase.id)
                 .max()
                 .unwrap_or(place);
-            let text = joined(&phrases, " ");
-            if lines
-                .iter()
-                .any(|line| large(line, usual).is_some() || line.len() > 2)
-                || text.len() > TITLE_BYTES_MAX
-                || text.ends_with('.')
-                || grid.titles.len() + lines.len() > TITLE_LINES_MAX
-            {
+            if is_title {
+                grid.titles.insert(0, text);
+                taken.extend(phrases.iter().map(|phrase| phrase.id));
+            } else if top == area.y0 && !is_heading && !is_row && text.len() <= PASSAGE_BYTES_MAX {
+                note = Some(phrases.clone());
+            } else {
                 break;
             }
-            grid.titles.insert(0, text);
-            taken.extend(phrases.iter().map(|phrase| phrase.id));
             top = bounds(&phrases).y0;
         }
         place

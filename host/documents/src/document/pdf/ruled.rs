@@ -1,6 +1,6 @@
 //! Finds the tables whose rules enclose their cells. Where a rule is missing, cells are merged.
 
-use super::blocks::is_item;
+use super::blocks::{has_amounts, is_item};
 use super::drawing::{Drawing, NEAR, Rule, between};
 use super::grid::{Cell, Grid};
 use super::phrase::{Extent, Phrase, Row, bounds, middle, rows, union};
@@ -172,7 +172,13 @@ impl Frame {
             .bands
             .get(index(&self.bands, centre.y))
             .map_or(centre.y, |band| middle(*band));
-        let columns = reach(&self.columns, centre.x, &drawing.vertical, &[level]);
+        // A text that overflows its cell belongs to the one in which it begins.
+        let x = if phrase.is_amount() {
+            centre.x
+        } else {
+            centre.x.min(phrase.area.x0 + phrase.area.height())
+        };
+        let columns = reach(&self.columns, x, &drawing.vertical, &[level]);
         let levels = Vec::from_iter(
             self.columns
                 .iter()
@@ -220,10 +226,15 @@ impl Frame {
         };
         for ([bands, columns], cell) in enclosed {
             let lines = rows(cell.iter().copied());
-            let is_divided = lines
-                .iter()
-                .flat_map(|line| line.array_windows())
-                .any(|[a, b]| own(a).1 < own(b).0)
+            // A text that runs across the columns is no row of cells, and its lines would lose their order.
+            let runs_on = lines.len() > 1
+                && !lines.iter().any(|line| has_amounts(line))
+                && cell.iter().any(|phrase| own(phrase).0 < own(phrase).1);
+            let is_divided = !runs_on
+                && lines
+                    .iter()
+                    .flat_map(|line| line.array_windows())
+                    .any(|[a, b]| own(a).1 < own(b).0)
                 && !lines.iter().any(|line| is_item(line));
             let is_turned = cell
                 .iter()

@@ -352,3 +352,57 @@ fn a_sign_is_read_or_named_as_unknown() {
         ),
     ]);
 }
+
+#[test]
+fn details_notes_and_long_lines_keep_the_order_of_the_page() {
+    let item =
+        |n| format!("Mailbox|1|{n}.50\nBasic fee per unit\nAccount: a{n}x\n1 May to 31 May\n");
+    let items = String::from_iter((1..12).map(item));
+    let note = at(
+        50,
+        730,
+        "[In thousands. For the year that ends in May. Based on the reports of all",
+    ) + &at(
+        50,
+        718,
+        "museums with a ticket office. A person who comes twice is counted twice.]",
+    );
+    let towns = String::from_iter((10..50).map(|n| format!("Town {n}a|{n}00.5|{n}1.2\n")));
+    let boxes = String::from_iter(
+        [712, 697, 667, 652]
+            .map(|y| rule((45, y), (320, y)))
+            .into_iter()
+            .chain([45, 140, 270, 320].map(|x| rule((x, 712), (x, 652)))),
+    );
+    let form = table(50, 700, "Kind|Amount")
+        + &at(280, 700, "Line")
+        + &table(50, 655, "Total|9")
+        + &at(280, 655, "4");
+    let form = form
+        + &at(50, 685, "Paid")
+        + &at(145, 685, "after the due date")
+        + &at(258, 685, "(including")
+        + &at(145, 672, "extensions)");
+    shows(&[
+        (
+            "Mailbox.pdf",
+            pdf(&[&table(50, 750, &format!("*Item|Count|Price\n{items}"))]),
+            &[1, 6, 7, 8, 9, 10].map(|n| {
+                &*format!("| {n}.50 |\n| Basic fee per unit |\n| Account: a{n}x |").leak()
+            }),
+        ),
+        (
+            "Town.pdf",
+            pdf(&[&(heading(50, 750, "Visitors")
+                + "0 Tr "
+                + &note
+                + &table(50, 700, &format!("*Town|All|Children\n{towns}")))]),
+            &["counted twice.]\n| Town | All | Children |\n| Town 4"],
+        ),
+        (
+            "Paid.pdf",
+            pdf(&[&(form + &boxes)]),
+            &["due date (including extensions)"],
+        ),
+    ]);
+}
