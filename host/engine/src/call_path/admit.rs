@@ -90,6 +90,10 @@ impl CallPath {
         let (attempt, clock) = (self.journal.subject(), &self.journal.system().clock);
         let slot = &attempt.shared.slot;
         let admitting = async {
+            let seat = match gate {
+                Some(gate) => gate.seat(attempt.turn(), slot).await,
+                None => None,
+            };
             loop {
                 let mut reservation = Reservation::default();
                 let mut charge = None;
@@ -133,7 +137,7 @@ impl CallPath {
                 }
                 if reservation.holds(&attempt.budgets, clock.now_ns()) {
                     call.charge = charge;
-                    return Ok((reservation, pass));
+                    return Ok((reservation, pass.map(|pass| pass.with_lease(seat))));
                 }
             }
         };

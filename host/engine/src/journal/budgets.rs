@@ -106,6 +106,13 @@ impl AttemptContext {
         }
     }
 
+    pub(crate) fn turn(&self) -> crate::scheduling::gate::Turn {
+        (
+            self.flow,
+            self.audience.thread.as_ref().map(|thread| thread.id),
+        )
+    }
+
     /// Waits for a turn at an endpoint. Its fixed limit holds for all hosts together, while each host finds rate limits by itself.
     pub async fn enter(&self, gate: &Gate, descriptors: &Quota) -> GatePass {
         let slot = &self.shared.slot;

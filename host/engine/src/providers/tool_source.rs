@@ -96,6 +96,8 @@ pub enum ToolError {
     Failed(String),
     /// The call has not reached the tool.
     Unavailable(String),
+    /// No call can work until an operator acts, so the attempt fails.
+    Broken(String),
     /// The call was sent, and may have taken effect.
     Unanswered(String),
     /// The call was not made, because it lacks the user's credential.
@@ -205,6 +207,7 @@ impl<S: ToolSource> SourceInstance<S> {
             Ok(ToolOutput { text, data }) => Ok(tool_result::output(text, data)),
             Err(ToolError::Invalid(why)) => Ok(tool_result::error("invalid", why)),
             Err(ToolError::Failed(why)) => Ok(tool_result::error("failed", why)),
+            Err(ToolError::Broken(why)) => Err(ProviderFailure::Trap(why)),
             Err(ToolError::Unanswered(why)) if is_write => Err(ProviderFailure::Unknown(why)),
             // The error of a repeated write says nothing about the first one.
             Err(ToolError::Unavailable(why)) if is_write && is_repeated => {

@@ -11,8 +11,10 @@ use crate::scheduling::fair_queue::FairQueue;
 use crate::scheduling::lease::Lease;
 use crate::scheduling::quota::{Quota, QuotaShare};
 use crate::scheduling::slots::{AttemptSlot, Wait, WaitNote};
+use manes_format::ids::{FlowId, ThreadId};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -39,6 +41,15 @@ const STOP_PATIENCE: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone)]
 pub struct Gate(Arc<SharedGate>);
 
+/// The work of a flow in one thread.
+pub type Turn = (FlowId, Option<ThreadId>);
+
+/// Stands before the gate of an endpoint that keeps something for a turn between its calls, and has room for only some turns.
+pub trait Usher: Debug + Send + Sync {
+    /// The lease arrives when the turn has a seat, and lasts for one call.
+    fn seat(&self, turn: Turn) -> oneshot::Receiver<Lease>;
+}
+
 #[derive(Debug)]
 struct SharedGate {
     /// The section of the endpoint, as in `model.default`.
@@ -47,6 +58,7 @@ struct SharedGate {
     most: u32,
     /// The time without any answer after which a refusal is a failure.
     patience: Duration,
+    usher: Option<Box<dyn Usher>>,
     state: Mutex<GateState>,
 }
 
@@ -127,7 +139,19 @@ impl Gate {
     /// A gate for at most `most` requests at once. `name` is the section of its endpoint.
     #[must_use]
     pub fn new(name: &str, most: u32, patience: Duration) -> Self {
+        Self::with_usher(name, most, patience, None)
+    }
+
+    /// Likewise, but only the calls of turns that the usher has seated join the queue.
+    #[must_use]
+    pub fn with_usher(
+        name: &str,
+        most: u32,
+        patience: Duration,
+        usher: Option<Box<dyn Usher>>,
+    ) -> Self {
         Self(Arc::new(SharedGate {
+            usher,
             name: name.into(),
             most,
             patience,
@@ -183,6 +207,13 @@ impl Gate {
             // If the call has just been cancelled, the place is dropped, which needs the lock.
             drop(call.send(Place(self.clone())));
         }
+    }
+
+    /// Waits for the usher, if there is one. The call must hold nothing meanwhile that a seated turn could need.
+    pub(crate) async fn seat(&self, turn: Turn, slot: &AttemptSlot) -> Option<Lease> {
+        let seated = self.0.usher.as_ref()?.seat(turn);
+        let _queued = slot.note(Wait::Turn(self.0.name.clone()));
+        seated.await.ok()
     }
 
     /// Waits until a call of `agent` may send a request, and the process has a descriptor for its connection.
@@ -274,14 +305,14 @@ pub struct GatePass {
     slot: AttemptSlot,
     note: WaitNote,
     descriptors: Quota,
-    /// On a worker, the place at the leader's gate.
+    /// On a worker, the place at the leader's gate. Otherwise, the seat of its turn.
     _lease: Option<Lease>,
 }
 
 impl GatePass {
     pub(crate) fn with_lease(self, lease: Option<Lease>) -> Self {
         Self {
-            _lease: lease,
+            _lease: lease.or(self._lease),
             ..self
         }
     }

@@ -1,4 +1,4 @@
-//! Something that another host holds for a call.
+//! Something that another host, or an usher, holds for a call.
 
 use std::fmt;
 
