@@ -63,7 +63,7 @@ impl Manifest {
     /// Completes grants with what the tools in `catalog` declare about their arguments, as a host does.
     #[must_use]
     pub fn with_declared(&self, grants: Grants, catalog: &Catalog) -> Grants {
-        grants.with_declared(catalog, |server| self.workspace.contains_key(server))
+        grants.with_declared(catalog, |server| Some(self.workspace.get(server)?.place()))
     }
 
     /// Returns the grants of a capability, with absolute directories.

@@ -1,30 +1,42 @@
 //! `[workspace.NAME]`: a private copy of a folder, in which agents run commands.
 
 use super::{Invalid, Manifest, ProgramDirectory, check_concurrency, check_name};
-use manes_policy::grants::DirectoryAccess;
+use manes_policy::grants::{DirectoryAccess, HOME, WORKSPACE};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 const LIMIT_MAX: u32 = 1 << 20;
 /// The kernel allows a sandbox twice as many threads.
 const PROCESSES_MAX: u32 = 2048;
+/// The folders that each sandbox mounts itself.
+const TAKEN: [&str; 6] = ["/dev", HOME, "/proc", "/run/manes", "/sys", "/tmp"];
+/// Without an image, these come from the machine.
+const OF_MACHINE: &str = "/bin /etc /lib /lib64 /sbin /usr/bin /usr/include /usr/lib /usr/lib64 /usr/libexec /usr/local /usr/sbin /usr/share";
 
 /// `[workspace.NAME]`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct WorkspaceSection {
-    /// The folder whose copy appears at `/workspace`. The ledger keeps its files for good. Without it, a workspace begins empty.
+    /// The folder of which each workspace is a copy. The ledger keeps its files for good. Without it, a workspace begins with what the `image` contains at `at`, or empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("examples" = ["checkout"]))]
     pub template: Option<PathBuf>,
+    /// The place at which commands find the copy. The default is `/workspace`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = ["/app"]))]
+    pub at: Option<String>,
+    /// A folder with an unpacked root file system. Commands then run as root in a private, writable view of it, instead of using this machine's programs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = ["debian"]))]
+    pub image: Option<PathBuf>,
     /// Who gets a copy: each `thread`, or each `flow`. A flow without a thread always gets its own.
     pub per: WorkspaceScope,
     /// Folders that commands can read at their usual paths, and that are not recorded. The `bin` or `.bin` of each joins `PATH`.
     #[schemars(extend("examples" = [["venv"]]))]
     pub read: Vec<PathBuf>,
-    /// Files that are neither copied nor recorded, written as in `.gitignore`. They are lost when the sandbox ends. `__pycache__` is always among them.
+    /// Files that are neither copied nor recorded, written as in `.gitignore`. They are lost when the sandbox ends, unless a command has moved a recorded file there or added one to git. `__pycache__` is always among them.
     #[schemars(extend("examples" = [["node_modules", "*.o"]]))]
     pub skip: Vec<String>,
     /// The addresses to which commands may open TCP connections, each as `HOST:PORT`.
@@ -33,7 +45,7 @@ pub struct WorkspaceSection {
     /// Environment variables for commands. The model can read them. Only `$PATH` in `PATH` is expanded.
     #[schemars(extend("examples" = [{ "PYTHONPATH": "/workspace/src" }]))]
     pub env: BTreeMap<String, String>,
-    /// The most sandboxes that run at once. A further one replaces the one that has been idle longest, or waits.
+    /// The most sandboxes that run at once. A further turn waits until another one has ended.
     pub concurrency: u32,
     /// What the commands in one workspace may use.
     pub limits: WorkspaceLimits,
@@ -70,6 +82,8 @@ impl Default for WorkspaceSection {
     fn default() -> Self {
         Self {
             template: None,
+            at: None,
+            image: None,
             per: WorkspaceScope::Thread,
             read: Vec::new(),
             skip: Vec::new(),
@@ -101,7 +115,37 @@ pub fn workspace_name(name: &str) -> String {
 }
 
 impl WorkspaceSection {
+    /// The place at which commands find the copy.
+    #[must_use]
+    pub fn place(&self) -> &str {
+        self.at.as_deref().unwrap_or(WORKSPACE)
+    }
+
+    fn check_place(&self) -> Result<(), String> {
+        let place = self.place();
+        let is_name = |name: &str| !matches!(name, "" | "." | "..") && !name.contains([':', '\0']);
+        if !place
+            .strip_prefix('/')
+            .is_some_and(|rest| rest.split('/').all(is_name))
+        {
+            return Err(format!(
+                "{place:?} must be a plain absolute path such as \"/app\""
+            ));
+        }
+        let of_machine = OF_MACHINE.split(' ').filter(|_| self.image.is_none());
+        let overlaps = |other: &&str| {
+            Path::new(place).starts_with(other) || Path::new(other).starts_with(place)
+        };
+        match TAKEN.into_iter().chain(of_machine).find(overlaps) {
+            Some(other) => Err(format!(
+                "a sandbox needs {other} for itself; choose a place such as \"/app\""
+            )),
+            None => Ok(()),
+        }
+    }
+
     fn check(&self) -> Result<(), Invalid> {
+        self.check_place().map_err(|why| Invalid::key("at", why))?;
         check_concurrency(Some(self.concurrency))
             .map_err(|why| Invalid::key("concurrency", why))?;
         let limits = &self.limits;
@@ -169,8 +213,9 @@ impl Manifest {
     }
 
     pub(super) fn folders_of_workspace(&self, name: &str) -> Option<Vec<ProgramDirectory>> {
-        let template = self.workspace.get(name)?.template.clone();
-        let all = template.into_iter().chain(self.readable_in_workspace(name));
+        let section = self.workspace.get(name)?;
+        let own = section.template.iter().chain(&section.image).cloned();
+        let all = own.chain(self.readable_in_workspace(name));
         Some(
             all.map(|host| ProgramDirectory {
                 host,

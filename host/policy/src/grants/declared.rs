@@ -67,12 +67,14 @@ impl Declared {
     /// True if a rule checks the file that this call names.
     #[must_use]
     pub fn checks_file(&self, facts: &CallFacts) -> bool {
-        self.of(facts).iter().any(|field| field.form == Form::File)
+        self.of(facts)
+            .iter()
+            .any(|field| field.form.place().is_some())
     }
 
     pub(super) fn form(&self, facts: &CallFacts, path: &[String]) -> Form {
         let field = self.of(facts).iter().find(|field| field.path == path);
-        field.map_or(Form::Plain, |field| field.form)
+        field.map_or(Form::Plain, |field| field.form.clone())
     }
 
     /// The arguments that a tool will use, for a person. They still fit its schema.
@@ -89,9 +91,10 @@ impl Declared {
 
     pub(super) fn with_plain_files(&self, facts: &CallFacts, arguments: &Json) -> Json {
         let mut plain = arguments.clone();
-        for field in self.of(facts).iter().filter(|one| one.form == Form::File) {
-            if let Some(file) = field.path.first().and_then(|name| plain.get_mut(name))
-                && let Some(usual) = file.as_str().and_then(plain_file)
+        for field in self.of(facts) {
+            if let Some(place) = field.form.place()
+                && let Some(file) = field.path.first().and_then(|name| plain.get_mut(name))
+                && let Some(usual) = file.as_str().and_then(|path| plain_file(place, path))
             {
                 *file = usual.into();
             }
@@ -112,15 +115,15 @@ impl Declared {
 
 impl Field {
     /// `None` if the schema adds nothing to the argument.
-    fn new(schema: &Json, path: &[String], is_number: bool, is_file: bool) -> Option<Self> {
+    fn new(schema: &Json, path: &[String], is_number: bool, place: Option<&str>) -> Option<Self> {
         let parts = outline::at(schema, path);
         // An empty default says that nothing is given.
         let is_empty =
             |value: &Json| [json!(null), json!(""), json!([]), json!({})].contains(value);
         let defaults = parts.iter().filter_map(|part| part.get("default"));
         let defaults = defaults.filter(|value| !is_empty(value));
-        let form = if is_file {
-            Form::File
+        let form = if let Some(place) = place {
+            Form::file(place)
         } else if is_number && parts.iter().copied().any(outline::takes_decimal_text) {
             Form::Decimal
         } else {
@@ -138,7 +141,7 @@ impl Field {
                 outer.into_iter().any(is_optional)
             }),
         };
-        (form != Form::Plain || !field.defaults.is_empty()).then_some(field)
+        (field.form != Form::Plain || !field.defaults.is_empty()).then_some(field)
     }
 
     /// Several defaults are a list, of which a condition checks each item.
@@ -193,7 +196,7 @@ fn shown_paths(schema: &Json) -> Vec<Vec<String>> {
     all
 }
 
-fn fields(schema: &Json, readers: &[&Reader], is_workspace: bool) -> Vec<Field> {
+fn fields(schema: &Json, readers: &[&Reader], place: Option<&str>) -> Vec<Field> {
     let mut paths: BTreeMap<Vec<String>, bool> = BTreeMap::new();
     for (path, is_number) in readers.iter().flat_map(|reader| &reader.paths) {
         // The default of an object contains its fields.
@@ -209,15 +212,24 @@ fn fields(schema: &Json, readers: &[&Reader], is_workspace: bool) -> Vec<Field> 
         }
     }
     let field = |(path, is_number): (&Vec<String>, &bool)| {
-        Field::new(schema, path, *is_number, is_workspace && path == &["path"])
+        Field::new(
+            schema,
+            path,
+            *is_number,
+            place.filter(|_| path == &["path"]),
+        )
     };
     paths.iter().filter_map(field).collect()
 }
 
 impl Grants {
-    /// These grants with what the schemas in `catalog` declare about the arguments that they read.
+    /// These grants with what the schemas in `catalog` declare about the arguments that they read. `place_of` knows the servers that are workspaces.
     #[must_use]
-    pub fn with_declared(mut self, catalog: &Catalog, is_workspace: impl Fn(&str) -> bool) -> Self {
+    pub fn with_declared<'a>(
+        mut self,
+        catalog: &Catalog,
+        place_of: impl Fn(&str) -> Option<&'a str>,
+    ) -> Self {
         self.declared = Declared::default();
         let readers = self.readers();
         if readers.is_empty() {
@@ -232,7 +244,7 @@ impl Grants {
                 if covering.is_empty() || granted.iter().all(|own| one.part_of(own).is_none()) {
                     continue;
                 }
-                let fields = fields(schema, &covering, is_workspace(server));
+                let fields = fields(schema, &covering, place_of(server));
                 let entry = (!fields.is_empty()).then(|| (one.to_string(), fields));
                 self.declared.0.extend(entry);
             }
@@ -245,7 +257,8 @@ impl Grants {
         let mut grants = Cow::Borrowed(self);
         let fields = self.declared.of(facts);
         for field in fields.iter().filter(|field| field.form != Form::Plain) {
-            let read_as = |conditions: &mut Conditions| conditions.read_as(&field.path, field.form);
+            let read_as =
+                |conditions: &mut Conditions| conditions.read_as(&field.path, &field.form);
             grants.to_mut().change_conditions(&read_as);
         }
         let written = grants.decide_written(facts, evidence);

@@ -21,7 +21,7 @@ impl Grants {
             values(&self.declared.with_defaults(facts, arguments), &path)
                 .into_iter()
                 .try_fold(0_u64, |sum, value| {
-                    Ok(sum.saturating_add(amount(value, argument, form)?))
+                    Ok(sum.saturating_add(amount(value, argument, &form)?))
                 })
                 .map(|sum| (argument.to_owned(), sum))
                 .map_err(|why: String| {
@@ -33,14 +33,14 @@ impl Grants {
 }
 
 /// One value in millionths, rounded up.
-fn amount(argument: Argument<'_>, name: &str, form: Form) -> Result<u64, String> {
+fn amount(argument: Argument<'_>, name: &str, form: &Form) -> Result<u64, String> {
     let value = match argument {
         Argument::Value(value) => value,
         Argument::Missing | Argument::OtherType => return Err(format!("{name} is missing")),
         Argument::OtherCase(other) => return Err(other_case(other, name)),
     };
     let number = match value {
-        Json::String(text) if form == Form::Decimal => decimal(text),
+        Json::String(text) if *form == Form::Decimal => decimal(text),
         value => value.as_f64(),
     };
     let shown = excerpt(&value.to_string());

@@ -113,6 +113,20 @@ fn newest_features(manifest: &Manifest) -> BTreeSet<&'static str> {
         ("`messaging`", has_setting(messaging::SETTING)),
         ("`stream`", has_setting(STREAM_SETTING)),
         ("WASI 0.3", has_setting(WASI_SETTING)),
+        (
+            "`at`",
+            manifest
+                .workspace
+                .values()
+                .any(|section| section.at.is_some()),
+        ),
+        (
+            "`image`",
+            manifest
+                .workspace
+                .values()
+                .any(|section| section.image.is_some()),
+        ),
         ("`buckets`", has_setting(BUCKETS_SETTING)),
         ("`optional_capabilities`", has_setting(OPTIONAL_SETTING)),
         (

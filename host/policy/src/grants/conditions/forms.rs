@@ -4,7 +4,7 @@ use super::{Comparison, Condition, Conditions, Constant};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-/// The folder of a workspace at which relative paths begin.
+/// The usual place of a workspace, and the one under which the ledger keeps its files.
 pub const WORKSPACE: &str = "/workspace";
 /// The folder that `~` stands for in a sandbox.
 pub const HOME: &str = "/home/agent";
@@ -13,7 +13,7 @@ pub const HOME: &str = "/home/agent";
 const DIGITS_MAX: usize = 15;
 
 /// How a tool reads an argument.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(in crate::grants) enum Form {
     #[default]
@@ -22,6 +22,8 @@ pub(in crate::grants) enum Form {
     Decimal,
     /// It names a file of a workspace.
     File,
+    /// Likewise, for a workspace at another place than the usual one.
+    FileAt(String),
     /// It is the whole answer of a step in a workflow, whose text may be that of a number or a flag.
     Answer,
 }
@@ -39,12 +41,12 @@ pub(in crate::grants) fn decimal(text: &str) -> Option<f64> {
 }
 
 /// The absolute path of a file. `None` for a path with `..`, whose meaning depends on links.
-fn absolute(path: &str) -> Option<String> {
+fn absolute(place: &str, path: &str) -> Option<String> {
     let (start, rest) = match path.strip_prefix("~/") {
         Some(rest) if !rest.starts_with('/') => (HOME, rest),
         Some(rest) => ("", rest),
         None if path.starts_with('/') => ("", path),
-        None => (WORKSPACE, path),
+        None => (place, path),
     };
     let mut steps = rest.split('/').filter(|step| !matches!(*step, "" | "."));
     steps.try_fold(start.to_owned(), |path, step| {
@@ -57,51 +59,73 @@ fn below<'a>(folder: &str, path: &'a str) -> Option<&'a str> {
 }
 
 /// The usual spelling of a file: relative inside the workspace, and otherwise absolute.
-pub(in crate::grants) fn plain_file(path: &str) -> Option<String> {
-    let path = absolute(path)?;
+pub(in crate::grants) fn plain_file(place: &str, path: &str) -> Option<String> {
+    let path = absolute(place, path)?;
     // A folder named `~` must not become the home.
-    let relative = below(WORKSPACE, &path).filter(|relative| !relative.starts_with("~/"));
+    let relative = below(place, &path).filter(|relative| !relative.starts_with("~/"));
     Some(relative.unwrap_or(&path).to_owned())
 }
 
 /// A file in the spelling of a pattern.
-fn spelled_as(pattern: &str, path: &str) -> Option<String> {
-    if pattern.starts_with('/') {
-        absolute(path)
+fn spelled_as(pattern: &str, place: &str, path: &str) -> Option<String> {
+    if below(WORKSPACE, pattern).is_some() && below(place, pattern).is_none() {
+        // A rule keeps its meaning when the workspace gets another place.
+        absolute(place, path).map(|path| {
+            below(place, &path).map_or(path.clone(), |own| format!("{WORKSPACE}/{own}"))
+        })
+    } else if pattern.starts_with('/') {
+        absolute(place, path)
     } else if pattern.starts_with("~/") {
-        absolute(path).map(|path| below(HOME, &path).map_or(path.clone(), |own| format!("~/{own}")))
+        absolute(place, path)
+            .map(|path| below(HOME, &path).map_or(path.clone(), |own| format!("~/{own}")))
     } else if pattern.starts_with("./") {
-        plain_file(path).map(|path| match path.starts_with('/') {
+        plain_file(place, path).map(|path| match path.starts_with('/') {
             true => path,
             false => format!("./{path}"),
         })
     } else {
-        plain_file(path)
+        plain_file(place, path)
     }
 }
 
 impl Form {
+    pub(in crate::grants) fn file(place: &str) -> Self {
+        match place {
+            WORKSPACE => Self::File,
+            other => Self::FileAt(other.to_owned()),
+        }
+    }
+
+    /// The folder at which relative paths begin, if the argument names a file.
+    pub(in crate::grants) fn place(&self) -> Option<&str> {
+        match self {
+            Self::File => Some(WORKSPACE),
+            Self::FileAt(place) => Some(place),
+            _ => None,
+        }
+    }
+
     /// The number that a limit sees.
-    pub(super) fn number(self, value: &Json) -> Option<Json> {
+    pub(super) fn number(&self, value: &Json) -> Option<Json> {
         match value {
             Json::Number(_) => Some(value.clone()),
-            Json::String(text) if self == Self::Decimal => decimal(text).map(Json::from),
+            Json::String(text) if *self == Self::Decimal => decimal(text).map(Json::from),
             _ => self.scalar(value).filter(Json::is_number),
         }
     }
 
     /// The number or the flag in the text of an answer.
-    pub(super) fn scalar(self, value: &Json) -> Option<Json> {
-        let text = value.as_str().filter(|_| self == Self::Answer)?;
+    pub(super) fn scalar(&self, value: &Json) -> Option<Json> {
+        let text = value.as_str().filter(|_| *self == Self::Answer)?;
         let read: Json = serde_json::from_str(text).ok()?;
         (read.is_number() || read.is_boolean()).then_some(read)
     }
 
     /// Whether a value clearly meets a comparison.
-    pub(super) fn meets(self, constant: &Constant, comparison: Comparison, value: &Json) -> bool {
+    pub(super) fn meets(&self, constant: &Constant, comparison: Comparison, value: &Json) -> bool {
         let read = || match (self, comparison) {
-            (Self::File, Comparison::Equal) => {
-                spelled_as(&constant.text, value.as_str()?).map(Json::from)
+            (_, Comparison::Equal) if let Some(place) = self.place() => {
+                spelled_as(&constant.text, place, value.as_str()?).map(Json::from)
             }
             (Self::Answer, _) => self.scalar(value),
             // Equal numbers can be different texts, as the versions 1.1 and 1.10 are.
@@ -113,14 +137,18 @@ impl Form {
     }
 
     /// All spellings of a file that a pattern may mean. `None` if the value is not known to name one certain file.
-    pub(super) fn spellings(self, pattern: &Constant, value: &Json) -> Option<[String; 3]> {
-        let path = value.as_str().filter(|_| self == Self::File)?;
+    pub(super) fn spellings(&self, pattern: &Constant, value: &Json) -> Option<[String; 3]> {
+        let (place, path) = (self.place()?, value.as_str()?);
         // A pattern such as `*/.github/*` also means the top of the workspace.
         let within = match pattern.text.starts_with("*/") {
-            true => format!("/{}", plain_file(path)?),
+            true => format!("/{}", plain_file(place, path)?),
             false => path.to_owned(),
         };
-        Some([path.to_owned(), spelled_as(&pattern.text, path)?, within])
+        Some([
+            path.to_owned(),
+            spelled_as(&pattern.text, place, path)?,
+            within,
+        ])
     }
 }
 
@@ -136,10 +164,10 @@ impl Conditions {
     }
 
     /// Tells the conditions on the argument at `path` how the tool reads it.
-    pub(in crate::grants) fn read_as(&mut self, path: &[String], form: Form) {
+    pub(in crate::grants) fn read_as(&mut self, path: &[String], form: &Form) {
         let is_meant = |condition: &&mut Condition| condition.path == path;
         for condition in self.all.iter_mut().filter(is_meant) {
-            condition.form = form;
+            condition.form = form.clone();
         }
     }
 }

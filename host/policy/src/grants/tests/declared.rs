@@ -33,7 +33,9 @@ fn catalog() -> Catalog {
 /// Grants as a replay reads them from a record.
 fn recorded(lists: Json) -> Grants {
     let grants: Grants = serde_json::from_value(lists).unwrap();
-    let grants = grants.with_declared(&catalog(), |server| server == "repo");
+    let grants = grants.with_declared(&catalog(), |server| {
+        (server == "repo").then_some("/workspace")
+    });
     serde_json::from_value(json!(grants)).unwrap()
 }
 
