@@ -4,9 +4,23 @@ use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
 
 pub use manes_policy::grants::{HOME, WORKSPACE};
+
+/// What only an attended cell has.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Attended {
+    /// The size of its files.
+    pub files_bytes: u64,
+    /// Where commands find the folder that the attendant opens as [`WORKSPACE`].
+    pub place: PathBuf,
+    /// A root file system that replaces the machine's, below a writable layer. Commands then act as root.
+    pub image: Option<PathBuf>,
+    /// The granted folders that get a writable layer in the copy, if the kernel can provide one.
+    pub layered: Vec<PathBuf>,
+}
 
 /// The work of the first process, which gets the other end of the cell's channel and the variables for commands.
 /// It may use all files of the cell whatever their modes are.
@@ -14,10 +28,10 @@ pub type Attendant = fn(UnixStream, BTreeMap<String, String>, &mut dyn Inside) -
 
 /// An attended cell, as its first process sees it.
 pub trait Inside {
-    /// Opens one of the cell's own folders, without what is mounted in it.
+    /// Opens one of the cell's own folders, without what is mounted in it. Any other name gives a folder that commands cannot reach.
     ///
     /// # Errors
-    /// There is no such folder.
+    /// It cannot be created.
     fn folder(&self, path: &str) -> io::Result<OwnedFd>;
 
     /// Starts a command without any privileges. The result becomes readable when the command has ended.
@@ -32,8 +46,8 @@ pub trait Inside {
     /// The number of other processes.
     fn processes(&self) -> usize;
 
-    /// Their share of the machine's memory.
-    fn memory_bytes(&mut self) -> u64;
+    /// True if they take more than this of the machine's memory, together with the segments of System V.
+    fn exceeds(&mut self, memory_bytes: u64) -> bool;
 
     /// Stops them, or gives up after some seconds.
     fn pause(&mut self);
@@ -43,7 +57,16 @@ pub trait Inside {
 
     fn resume(&mut self);
 
-    /// Ends all other processes, and waits for that.
+    /// Sends SIGTERM to the last command and to all that it has started.
+    fn terminate_command(&mut self);
+
+    /// True if one of these processes remains.
+    fn has_command(&self) -> bool;
+
+    /// Kills them, and returns false if they multiply too fast for that.
+    fn end_command(&mut self) -> bool;
+
+    /// Ends all other processes, waits for that, and removes their segments.
     fn end_all(&mut self);
 
     /// The inodes of the files that they can change through their memory.

@@ -62,8 +62,8 @@ pub struct Layout {
     /// A further certificate authority that a cell trusts, as PEM.
     pub authority: String,
     pub memory_bytes: u64,
-    /// With this size of its files, the first process of a cell starts no `command`, but becomes an [`Attendant`](crate::Attendant).
-    pub attended_bytes: Option<u64>,
+    /// With this, the first process of a cell starts no `command`, but becomes an [`Attendant`](crate::Attendant).
+    pub attended: Option<crate::Attended>,
 }
 
 /// A running cell.

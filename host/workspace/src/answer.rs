@@ -10,6 +10,7 @@ use serde_json::{Value as Json, json};
 /// The number of changed files that the note of a call names.
 const NAMED_MAX: usize = 50;
 const RESTORED: &str = "this sandbox was restored from the record, without earlier background processes and skipped files";
+const LAYER_LOST: &str = "all earlier changes of the image are gone, such as installed packages; only the workspace, the home and /tmp were kept";
 const UNDONE: &str = "the files are as they were before this call";
 
 /// The ledger stores it as JSON, for a call whose outcome gets lost.
@@ -66,7 +67,7 @@ impl Answer {
         report: &Report,
         traffic: &Traffic,
         limits: &WorkspaceLimits,
-        is_restored: bool,
+        (is_restored, image): (bool, Option<&str>),
     ) -> Self {
         let undone = report.changes.as_ref().err();
         let mut answer = match (&report.done, undone) {
@@ -77,6 +78,7 @@ impl Answer {
                     .map(|(address, why)| format!("the connection to {address} failed: {why}"));
                 let fixed = [
                     (is_restored, RESTORED),
+                    (is_restored && image.is_some(), LAYER_LOST),
                     (
                         traffic.was_refused,
                         "a connection was refused, because `connect` does not name its address",
@@ -106,6 +108,9 @@ impl Answer {
                 ..Self::default()
             },
         };
+        if is_restored && !matches!(report.done, Done::Command(_)) && image.is_some() {
+            answer.text += &format!("\n[{LAYER_LOST}]");
+        }
         let fates = report
             .changes
             .as_ref()
@@ -116,8 +121,16 @@ impl Answer {
                 .take(NAMED_MAX)
                 .map(|(path, fate)| json!({ "path": path, "change": fate })),
         );
-        answer.note =
-            Some(json!({ "files": named, "changed": fates.len(), "connections": traffic.used }));
+        let note = [
+            ("files", json!(named)),
+            ("changed", json!(fates.len())),
+            ("connections", json!(traffic.used)),
+        ];
+        answer.note = Some(
+            note.into_iter()
+                .chain(image.map(|digest| ("image", json!(digest))))
+                .collect(),
+        );
         answer
     }
 
@@ -134,9 +147,13 @@ impl Answer {
         );
         let (limit, why) = stop.map(|stop| stop.describe(limits)).unzip();
         let files = undone.map_or("the files keep their changes", |_| UNDONE);
+        let ended = match stop {
+            Some(Stop::Time(_)) => "its",
+            _ => "all",
+        };
         remarks.extend(ran.remarks.iter().cloned());
         remarks.extend(
-            why.map(|why| format!("stopped: {why}; all processes were ended, and {files}")),
+            why.map(|why| format!("stopped: {why}; {ended} processes were ended, and {files}")),
         );
         let mut text = ran.output.clone();
         for remark in remarks

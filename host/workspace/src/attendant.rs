@@ -1,12 +1,15 @@
 //! The first process of a sandbox. All other processes are paused unless a command runs, so nothing changes between two steps.
 
+mod edit;
 mod files;
 mod output;
 mod shell;
+mod source;
 mod variables;
 
-use crate::scan::{Found, Rules, ScanError, Tracker, skipping};
-use crate::tree::{Node, ROOTS, WORKSPACE};
+use crate::scan::{Found, Rules, ScanError, Tracker};
+use crate::skip::Skip;
+use crate::tree::{Node, ROOTS, SHELLS, WORKSPACE};
 use crate::unpack::Unpacker;
 use crate::wire::{self, Action, Changes, Done, Order, Ran, Report, Setup, Stop, mib};
 use bytes::Bytes;
@@ -14,19 +17,19 @@ use manes_process::Inside;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use shell::Shell;
+use source::{Roots, Source};
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
 use std::io::{self, BufReader, Read as _, Write as _};
-use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
+use variables::Variables;
 
 /// The times of files advance in ticks of at most this length. A second change within one tick would go unnoticed.
 const TICK: Duration = Duration::from_millis(10);
 const IDLE_CHECK: Duration = Duration::from_millis(500);
-
-type Roots<'a> = [(&'a str, BorrowedFd<'a>)];
 
 struct Channel(BufReader<UnixStream>);
 
@@ -54,8 +57,17 @@ pub fn attend(
     inside: &mut dyn Inside,
 ) -> io::Result<()> {
     let mut channel = Channel(BufReader::new(channel));
-    let Setup { limits, skip } = channel.receive()?;
-    let skip = skipping(&skip).map_err(io::Error::other)?;
+    let Setup {
+        limits,
+        skip,
+        place,
+        left_out,
+        heir,
+    } = channel.receive()?;
+    let (skip, place) = (
+        Skip::new(&skip).map_err(io::Error::other)?,
+        Path::new(&place),
+    );
     let folders = ROOTS
         .iter()
         .map(|root| inside.folder(root))
@@ -63,7 +75,15 @@ pub fn attend(
     let roots = Vec::from_iter(ROOTS.into_iter().zip(folders.iter().map(OwnedFd::as_fd)));
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o022));
     let mut tracker = restore(&mut channel, &roots)?;
-    let mut shell = Shell::new(variables, limits);
+    let copy = inside.folder(WORKSPACE)?;
+    let mut source = Source::new(
+        skip,
+        copy.as_fd(),
+        left_out.into_iter().map(PathBuf::from).collect(),
+        &tracker,
+    );
+    let variables = Variables::new(variables, place, inside.folder(SHELLS)?, heir);
+    let mut shell = Shell::new(variables, limits, (place, copy.as_fd()));
     loop {
         std::thread::sleep(TICK);
         while !shell::wait_for([channel.0.get_ref().as_fd()], IDLE_CHECK) {
@@ -71,45 +91,39 @@ pub fn attend(
         }
         let Order {
             action,
+            agent,
             room_bytes,
             follows_links,
         } = channel.receive()?;
         if let Action::Read { path, .. } | Action::Write { path, .. } | Action::Edit { path, .. } =
             &action
             && !follows_links
-            && let Some(file) = files::linked(path)
+            && let Some(file) = files::linked(&files::resolve(place, path))
         {
             report(&mut channel, Done::Link(file), Ok(Found::default()))?;
             continue;
         }
         let is_read = matches!(action, Action::Read { .. });
         let written = match &action {
-            Action::Write { path, .. } | Action::Edit { path, .. } => Some(files::resolve(path)),
+            Action::Write { path, .. } | Action::Edit { path, .. } => {
+                Some(files::resolve(place, path))
+            }
             _ => None,
         };
         let mut done = match action {
             Action::Run { command, timeout_s } => {
                 tracker.distrust(&inside.mapped_files());
-                Done::Command(shell.run(inside, &command, timeout_s)?)
+                Done::Command(shell.run(inside, &agent, &command, timeout_s)?)
             }
             Action::Read { path, line, lines } => {
-                files::at(&path, |file| files::read(file, line, lines))
+                files::at(place, &path, |file| files::read(file, line, lines))
             }
             Action::Write { path, content } => {
-                files::at(&path, |file| files::write(file, &content))
+                files::at(place, &path, |file| files::write(file, &content))
             }
             Action::Edit { path, old, new } => {
-                files::at(&path, |file| files::edit(file, &old, &new))
+                files::at(place, &path, |file| edit::edit(file, &old, &new))
             }
-        };
-        // As with git, a new pattern does not make a recorded file disappear.
-        let skips = |path: &Path, is_folder, is_known: bool| {
-            !is_known && skip.matched(path, is_folder).is_ignore()
-        };
-        let rules = Rules {
-            skips: &skips,
-            disk_bytes: mib(limits.disk_mib),
-            room_bytes,
         };
         let found = match done {
             _ if is_read => Ok(Found::default()),
@@ -117,12 +131,16 @@ pub fn attend(
                 stopped: Some(Stop::Disk),
                 ..
             }) => Err(ScanError::Disk),
-            _ if shell::is_disk_full() => Err(ScanError::Disk),
-            _ => tracker.scan(roots.iter().copied(), &rules),
+            _ if shell.is_disk_full() => Err(ScanError::Disk),
+            _ => source.scan(&mut tracker, &roots, [mib(limits.disk_mib), room_bytes]),
         };
         if let (Some(Ok(file)), Done::File(Ok(text))) =
             (written.map(std::fs::canonicalize), &mut done)
-            && !tracker.contains(&file)
+            && !tracker.contains(
+                &file
+                    .strip_prefix(place)
+                    .map_or(file.clone(), |own| Path::new(WORKSPACE).join(own)),
+            )
         {
             *text += "; this file is skipped, so it is neither recorded nor a part of the patch";
         }
@@ -156,6 +174,7 @@ fn restore(channel: &mut Channel, roots: &Roots<'_>) -> io::Result<Tracker> {
         {
             Some(unpacker) => unpacker
                 .add(path.as_ref(), &node, |_| Ok(channel.receive()?))
+                .map(Some)
                 .map_err(|why| io::Error::other(format!("cannot restore {path:?}: {why}")))?,
             None => {
                 node.chunks()
@@ -178,6 +197,7 @@ fn report(channel: &mut Channel, done: Done, found: Result<Found, ScanError>) ->
             mut fates,
             chunks,
             bytes,
+            ..
         }) => {
             fates.sort_by(|one, other| one.0.cmp(&other.0));
             let shown = fates.iter().filter_map(|(path, fate)| {

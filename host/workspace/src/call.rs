@@ -3,17 +3,20 @@
 use crate::answer::Answer;
 use crate::error::{Result, WorkspaceError};
 use crate::history::{self, FlowHistory, Line, Owner, Recorder, State, Step};
-use crate::patch;
+use crate::image::Image;
+use crate::patch::{self, Tracked};
 use crate::sandbox::Sandbox;
 use crate::seats::{Running, Seats};
 use crate::site::Site;
 use crate::tools::Request;
-use crate::wire::{Action, Done, Order, Ran, Report, Stop, mib};
+use crate::tree::OLD_SHELL;
+use crate::wire::{Action, Done, Order, Ran, Report, Setup, Stop, mib};
 use manes_engine::journal::RootEvent;
 use manes_engine::provider::GuestContext;
 use manes_ledger::{Ledger, RecordQuery};
 use manes_manifest::WorkspaceScope;
 use manes_policy::classifier::{CallFacts, Classification};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -59,7 +62,7 @@ impl Call {
         let action = match request {
             Request::Diff { path } => {
                 return Ok(Answer {
-                    text: patch::for_model(&self.ledger, step, &path)?,
+                    text: patch::for_model(&self.ledger, step, self.site.section.place(), &path)?,
                     ..Answer::default()
                 });
             }
@@ -154,15 +157,44 @@ impl Call {
             true => Err(cancelled()),
             false => state.chunk(&self.ledger, digest),
         };
+        let image = self
+            .site
+            .image
+            .as_ref()
+            .map(Image::digest)
+            .transpose()
+            .map_err(WorkspaceError::Unusable)?;
         let sandbox =
-            Sandbox::start(&self.site.cells, self.site.setup(), &state.tree, chunk).await?;
+            Sandbox::start(&self.site.cells, self.setup(&state)?, &state.tree, chunk).await?;
         Ok(Running {
             sandbox,
             site: self.site.clone(),
             step,
             recorded: state.recorded,
             is_restored,
+            image,
         })
+    }
+
+    fn setup(&self, state: &State) -> Result<Setup> {
+        let mut setup = self.site.setup();
+        if state.tree.contains_key(Path::new(OLD_SHELL)) {
+            let author = state.author(&self.ledger, OLD_SHELL)?;
+            setup.heir = author.or_else(|| Some(self.guest.journal.subject().agent.clone()));
+        }
+        if !setup.skip.is_empty() {
+            let template = State::read(&self.ledger, state.template)?;
+            let is_left_out = |file: &PathBuf| {
+                !template.tree.contains_key(file) && self.site.template.skip.covers(file, false)
+            };
+            setup.left_out.extend(
+                Tracked::read(&self.ledger, &template)?
+                    .files()
+                    .filter(is_left_out)
+                    .map(PathBuf::into_os_string),
+            );
+        }
+        Ok(setup)
     }
 
     /// Whether the rules would allow this call without a question, if it named `file`.
@@ -201,9 +233,12 @@ impl Call {
             0
         };
         let is_command = matches!(action, Action::Run { .. });
-        let is_restored = is_command && std::mem::take(&mut running.is_restored);
+        // On an image, any file may have lost its changes, so each result says so until a command's has.
+        let (is_restored, image) = (running.is_restored, running.image.clone());
+        running.is_restored &= !is_command;
         let mut order = Order {
             action,
+            agent: self.guest.journal.subject().agent.clone(),
             room_bytes: mib(limits.recorded_mib).saturating_sub(recorded),
             follows_links: self.checked.is_none(),
         };
@@ -247,7 +282,7 @@ impl Call {
         if let (Some(past), Some(address)) = (&self.guest.host.past, traffic.failed.keys().next()) {
             past.give_up(format!("its command needs a connection to {address}"));
         }
-        let answer = Answer::new(&report, &traffic, limits, is_restored);
+        let answer = Answer::new(&report, &traffic, limits, (is_restored, image.as_deref()));
         let changes = report.changes.unwrap_or_default();
         // Any other call can simply be made again.
         if !changes.entries.is_empty() || !traffic.used.is_empty() {

@@ -6,11 +6,14 @@ use crate::history;
 use crate::seats::Seats;
 use crate::site::Site;
 use crate::tools::{self, READING, Request};
+use crate::turns::Turns;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolSource, reading_tools, tool_server,
 };
+use manes_engine::scheduling::gate::Gate;
 use manes_format::ids::UserId;
+use manes_format::value::Value;
 use manes_ledger::Ledger;
 use manes_manifest::{Manifest, NativeCapabilities};
 use manes_policy::classifier::CallFacts;
@@ -19,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -37,10 +41,10 @@ impl Workspaces {
     #[must_use]
     pub fn new(ledger: Arc<dyn Ledger>, hidden: Vec<PathBuf>, is_sealed: bool) -> Self {
         Self {
+            seats: Arc::new(Seats::new(Arc::new(Turns::new(ledger.clone())))),
             ledger,
             hidden,
             is_sealed,
-            seats: Arc::new(Seats::new()),
             sites: Mutex::default(),
         }
     }
@@ -67,12 +71,22 @@ impl Workspaces {
             seats: self.seats.clone(),
             site: site.clone(),
         };
+        let (section, most) = (format!("workspace.{name}"), site.section.concurrency);
+        let usher = self.seats.turns.usher(name, most);
+        let inside = Gate::with_usher(&section, most, Duration::ZERO, Some(usher));
+        let of_ledger = Gate::new(&section, most, Duration::ZERO);
+        let gate = move |args: &[Value]| match args.first() {
+            Some(Value::String(tool)) if tool.rsplit('/').next() == Some("diff") => {
+                Some(of_ledger.clone())
+            }
+            _ => Some(inside.clone()),
+        };
         let server = tool_server(name, source)
             .map_err(|why| why.to_string())?
             .with_version(&serde_json::json!(site.section).to_string())
             .with_effects(reading_tools(READING))
             .iterative()
-            .with_gate(site.gate.clone())
+            .with_gate_of(gate)
             .repeating_if(move |flow, intent| {
                 history::can_repeat(&ledger, flow, intent).unwrap_or(false)
             });
@@ -155,9 +169,11 @@ impl Source {
             Ok(Err(WorkspaceError::Ledger(why))) => Err(ToolError::Unanswered(why.to_string())),
             Ok(Err(why)) => {
                 tracing::warn!("[workspace.{name}]: {why}");
-                Err(ToolError::Unavailable(format!(
-                    "the workspace {name} cannot be used: {why}"
-                )))
+                let text = format!("the workspace {name} cannot be used: {why}");
+                Err(match why {
+                    WorkspaceError::Unusable(_) => ToolError::Broken(text),
+                    _ => ToolError::Unavailable(text),
+                })
             }
             Err(why) => Err(ToolError::Unanswered(why.to_string())),
         }

@@ -3,12 +3,16 @@
 use crate::wire::mib;
 use manes_manifest::{Manifest, WorkspaceSection, workspace_name};
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
-use manes_process::{Layout, OwnFolders};
+use manes_process::{Attended, Layout, OwnFolders};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 const SHELL: &str = "/bin/bash";
 const PATH: &str = "/home/agent/.local/bin:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin";
+/// Its makers install Go here.
+const GO: &str = "/usr/local/go";
+/// Test runners keep their caches in this folder. Any other one in `read` may be there so that no command can change it.
+const MODULES: &str = "node_modules";
 const VARIABLES: [(&str, &str); 8] = [
     ("GIT_CONFIG_SYSTEM", "/etc/gitconfig"),
     ("GIT_EDITOR", "true"),
@@ -65,6 +69,8 @@ pub(crate) fn layout(
         .chain([SHELL.into()]);
     let mut needed =
         Vec::from_iter(programs.flat_map(|program| manes_process::environment(&program, &own)));
+    needed.extend(Some(GO.into()).filter(|go: &PathBuf| go.exists()));
+    let mut needed = manes_process::with_settings(needed);
     own.check_hidden(&needed)?;
     needed.extend(written);
     needed.retain(|path| !folders.contains(path));
@@ -72,6 +78,7 @@ pub(crate) fn layout(
         name: workspace_name(name),
         code: empty.to_owned(),
         template: empty.to_owned(),
+        variables: variables(section, &read, &original),
         original,
         // Skills inside of the template are also ordinary files of the copy.
         not_in_copy: folders
@@ -79,7 +86,6 @@ pub(crate) fn layout(
             .filter(|folder| !read.contains(folder))
             .cloned()
             .collect(),
-        variables: variables(section, &read),
         readable: needed,
         granted: folders
             .iter()
@@ -87,17 +93,40 @@ pub(crate) fn layout(
             .collect::<Result<_, _>>()?,
         connect: section.connect.clone(),
         memory_bytes: mib(section.limits.memory_mib),
-        attended_bytes: Some(mib(section.limits.disk_mib)),
+        attended: Some(Attended {
+            files_bytes: mib(section.limits.disk_mib),
+            place: section.place().into(),
+            image: section.image.as_ref().map(|folder| real(manifest, folder)),
+            layered: read
+                .iter()
+                .filter(|folder| folder.ends_with(MODULES))
+                .cloned()
+                .collect(),
+        }),
         ..Layout::default()
     })
 }
 
-fn variables(section: &WorkspaceSection, read: &[PathBuf]) -> BTreeMap<String, String> {
+fn variables(
+    section: &WorkspaceSection,
+    read: &[PathBuf],
+    original: &Path,
+) -> BTreeMap<String, String> {
     let bins = read
         .iter()
         .flat_map(|folder| ["bin", ".bin"].map(|name| folder.join(name)))
         .filter(|bin| bin.is_dir());
-    let usual = String::from_iter(bins.map(|bin| format!("{}:", bin.display()))) + PATH;
+    // Node must load a test runner from the same place as the tests do.
+    let bins = bins.map(|bin| match bin.strip_prefix(original) {
+        Ok(own) if own.parent().is_some_and(|folder| folder.ends_with(MODULES)) => {
+            Path::new(section.place()).join(own)
+        }
+        _ => bin,
+    });
+    let mut usual = String::from_iter(bins.map(|bin| format!("{}:", bin.display()))) + PATH;
+    if section.image.is_none() && Path::new(GO).exists() {
+        usual += &format!(":{GO}/bin");
+    }
     let path = section
         .env
         .get("PATH")
@@ -107,6 +136,12 @@ fn variables(section: &WorkspaceSection, read: &[PathBuf]) -> BTreeMap<String, S
     let defaults = VARIABLES.map(|(name, value)| (name.to_owned(), value.to_owned()));
     defaults
         .into_iter()
+        .chain(
+            section
+                .image
+                .as_ref()
+                .map(|_| ("USER".to_owned(), "root".to_owned())),
+        )
         .chain(section.env.clone())
         .chain([("PATH".to_owned(), path)])
         .collect()

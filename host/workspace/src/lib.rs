@@ -6,12 +6,13 @@
 //! | module | job |
 //! |---|---|
 //! | `factory`, `tools`, `call`, `answer` | the source of tools, and one call from its arguments to its result |
-//! | `site`, `layout`, `template` | what the workspaces of one section share |
-//! | `seats`, `sandbox`, `wire` | the running sandboxes, and the host's end of each |
+//! | `site`, `layout`, `template`, `image` | what the workspaces of one section share |
+//! | `turns`, `seats`, `sandbox`, `wire` | who may use a sandbox, the running ones, and the host's end of each |
 //! | `attendant` | the first process of a sandbox. It alone touches the files, so every link resolves inside |
 //! | `patch`, `export` | the difference between two states, and the files of one in a folder |
 //! | `history` | the records: writing them, the state at any moment, and what must not be erased |
 //! | `tree`, `scan`, `unpack` | files as values, and their way from and to a folder |
+//! | `git_index`, `skip` | what git tracks, and what the manifest leaves out |
 
 mod answer;
 mod attendant;
@@ -19,16 +20,20 @@ mod call;
 mod error;
 mod export;
 mod factory;
+mod git_index;
 pub mod history;
+mod image;
 mod layout;
 pub mod patch;
 mod sandbox;
 mod scan;
 mod seats;
 mod site;
+mod skip;
 mod template;
 mod tools;
 pub mod tree;
+mod turns;
 mod unpack;
 mod wire;
 

@@ -11,6 +11,7 @@ mod tracked;
 
 pub(crate) use names::{is_git, listed};
 pub(crate) use reading::for_model;
+pub(crate) use tracked::Tracked;
 
 use crate::error::Result;
 use crate::history::State;
@@ -36,6 +37,7 @@ pub struct Patch<'a, R> {
     records: &'a R,
     states: [&'a State; 2],
     differ: Differ,
+    has_long_ids: bool,
     /// The files and links that differ, by their paths below `/workspace`.
     pub files: Vec<(&'a Path, Fate)>,
     /// Sentences about all other differences.
@@ -55,6 +57,7 @@ impl<'a, R: Records> Patch<'a, R> {
             records,
             states,
             differ: Differ::default(),
+            has_long_ids: selection.has_long_ids,
             left_out: selection.sentences(),
             files: selection.files,
         })
@@ -100,11 +103,15 @@ impl<'a, R: Records> Patch<'a, R> {
         }
         let [from, to] = [(old, &*from), (new, &*to)]
             .map(|(blob, name)| blob.mode().map_or("/dev/null", |_| name));
+        let id = |blob: &Blob<'a, R>| match self.has_long_ids {
+            true => blob.id::<sha2::Sha256>(),
+            false => blob.id::<sha1::Sha1>(),
+        };
         let fits = |text: &Vec<u8>| form != Form::Utf8 || str::from_utf8(text).is_ok();
         if let Some(after) = new.text()?.filter(fits)
             && let Some(before) = old.text()?.filter(fits)
         {
-            writeln!(out, "index {:.12}..{:.12}{same_mode}", old.id()?, new.id()?)?;
+            writeln!(out, "index {:.12}..{:.12}{same_mode}", id(old)?, id(new)?)?;
             if before != after {
                 for (mark, name) in [("---", from), ("+++", to)] {
                     writeln!(
@@ -126,8 +133,8 @@ impl<'a, R: Records> Patch<'a, R> {
             writeln!(
                 out,
                 "index {}..{}{same_mode}\nGIT binary patch",
-                old.id()?,
-                new.id()?
+                id(old)?,
+                id(new)?
             )?;
             binary::write(new, out)?;
             binary::write(old, out)?;

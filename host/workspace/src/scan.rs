@@ -2,7 +2,6 @@
 
 use crate::tree::{CHUNK_BYTES, Change, Fate, Node};
 use bytes::Bytes;
-use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use manes_format::ids::Digest;
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, Stat, fstat, openat, readlinkat, statat};
 use std::collections::{HashMap, HashSet};
@@ -70,20 +69,6 @@ impl Stamp {
     }
 }
 
-/// The patterns of `skip`, for paths as a sandbox has them.
-pub(crate) fn skipping(patterns: &[String]) -> Result<Gitignore, ignore::Error> {
-    let mut builder = GitignoreBuilder::new(crate::tree::WORKSPACE);
-    // A pattern such as `build` must not remove a branch of that name.
-    let (of_git, others): (Vec<_>, Vec<_>) = patterns
-        .iter()
-        .map(String::as_str)
-        .partition(|pattern| pattern.contains(".git/"));
-    for pattern in [vec!["__pycache__"], others, vec!["!**/.git/**"], of_git].concat() {
-        builder.add_line(None, pattern)?;
-    }
-    builder.build()
-}
-
 pub(crate) struct Rules<'a> {
     /// It gets a path, whether that is a folder, and whether the last scan has found it.
     pub(crate) skips: &'a dyn Fn(&Path, bool, bool) -> bool,
@@ -109,6 +94,22 @@ pub(crate) struct Found {
     pub(crate) chunks: Vec<Bytes>,
     /// About what all this adds to the ledger.
     pub(crate) bytes: u64,
+    /// The paths that the rules have left out.
+    pub(crate) skipped: Vec<PathBuf>,
+    /// The inode and the path of each removed entry.
+    pub(crate) vanished: Vec<(u64, PathBuf)>,
+}
+
+impl Found {
+    /// Adds the result of the next scan.
+    pub(crate) fn and(mut self, next: Self) -> Self {
+        self.changes.extend(next.changes);
+        self.changes.sort_by(|one, other| one.0.cmp(&other.0));
+        self.fates.extend(next.fates);
+        self.chunks.extend(next.chunks);
+        self.bytes += next.bytes;
+        self
+    }
 }
 
 impl Tracker {
@@ -125,6 +126,10 @@ impl Tracker {
 
     pub(crate) fn contains(&self, path: &Path) -> bool {
         self.0.contains_key(path.as_os_str())
+    }
+
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.0.keys().map(Path::new)
     }
 
     /// Lets the next scan read these files whatever their times are.
@@ -159,6 +164,9 @@ impl Tracker {
         );
         for (path, old) in removed {
             walk.path = path.into();
+            walk.found
+                .vanished
+                .extend(old.stamp.map(|stamp| (stamp.inode, walk.path.clone())));
             walk.note(Some(&old.node), None)?;
         }
         walk.found.changes.sort_by(|one, other| one.0.cmp(&other.0));
@@ -222,6 +230,7 @@ impl Walk<'_> {
         let (kind, mut stamp) = (FileType::from_raw_mode(stat.st_mode), Stamp::of(&stat));
         let known = self.known.get_mut(self.path.as_os_str());
         if (self.rules.skips)(&self.path, kind.is_dir(), known.is_some()) {
+            self.found.skipped.push(self.path.clone());
             return Ok(());
         }
         self.disk_bytes += stat

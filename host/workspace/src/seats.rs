@@ -3,6 +3,7 @@
 use crate::history::Line;
 use crate::sandbox::Sandbox;
 use crate::site::Site;
+use crate::turns::Turns;
 use manes_format::ids::{FlowId, UserId};
 use parking_lot::{Mutex, MutexGuard};
 use std::sync::{Arc, Once};
@@ -21,6 +22,8 @@ pub(crate) struct Running {
     pub(crate) recorded: (Option<FlowId>, u64),
     /// True until a command's result has said that an earlier sandbox is gone.
     pub(crate) is_restored: bool,
+    /// The digest of its image.
+    pub(crate) image: Option<String>,
 }
 
 type Place = Arc<tokio::sync::Mutex<Option<Running>>>;
@@ -42,11 +45,13 @@ impl Seat {
 pub(crate) struct Seats {
     all: Mutex<Vec<Seat>>,
     sweeping: Once,
+    pub(crate) turns: Arc<Turns>,
 }
 
 impl Seats {
-    pub(crate) const fn new() -> Self {
+    pub(crate) const fn new(turns: Arc<Turns>) -> Self {
         Self {
+            turns,
             all: Mutex::new(Vec::new()),
             sweeping: Once::new(),
         }
@@ -86,7 +91,15 @@ impl Seats {
                 .iter()
                 .filter(|seat| seat.line.name == name)
                 .count();
-        self.remove(|seat| seat.line.name == name && seat.is_idle() && excess.next().is_some());
+        // A claimed one gives way only to a turn that uses several workspaces of the section.
+        for spares_claimed in [true, false] {
+            let is_spared = |seat: &Seat| {
+                !seat.is_idle() || (spares_claimed && self.turns.is_claimed(&seat.line))
+            };
+            self.remove(|seat| {
+                seat.line.name == name && !is_spared(seat) && excess.next().is_some()
+            });
+        }
     }
 
     /// Ends the sandboxes of a user, after the calls that are still recording.

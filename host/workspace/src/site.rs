@@ -1,15 +1,14 @@
-//! What the workspaces of one section share: their template, their gate, and the cells in which they run.
+//! What the workspaces of one section share: their template, their image, and the cells in which they run.
 
-use crate::layout::layout;
+use crate::image::Image;
+use crate::layout::{layout, real};
 use crate::sandbox::Sandbox;
 use crate::template::Template;
-use crate::tree::{Tree, WORKSPACE};
+use crate::tree::Tree;
 use crate::wire::{Action, Done, Order, Ran, Setup};
-use manes_engine::scheduling::gate::Gate;
 use manes_manifest::{Manifest, WorkspaceSection};
 use manes_process::{Cells, Layout};
 use std::path::PathBuf;
-use std::time::Duration;
 use tempfile::TempDir;
 
 pub(crate) struct Site {
@@ -17,7 +16,7 @@ pub(crate) struct Site {
     pub(crate) section: WorkspaceSection,
     pub(crate) readable: Vec<PathBuf>,
     pub(crate) template: Template,
-    pub(crate) gate: Gate,
+    pub(crate) image: Option<Image>,
     pub(crate) cells: Cells,
     /// A cell begins with this empty folder, and gets its files from the ledger.
     _empty: TempDir,
@@ -37,16 +36,20 @@ impl Site {
             is_sealed,
             ..layout(manifest, (name, &section), hidden, empty.path())?
         };
+        let image = section
+            .image
+            .as_ref()
+            .map(|folder| Image::new(real(manifest, folder)))
+            .transpose()?;
+        let of_image = image
+            .as_ref()
+            .and_then(|image| image.folder_at(section.place()));
         Ok(Self {
             name: name.to_owned(),
-            template: Template::new(manifest, name, &section)?,
+            template: Template::new(manifest, name, &section, of_image)?,
             cells: Cells::new(layout)
                 .map_err(|why| format!("cannot confine its commands: {why}"))?,
-            gate: Gate::new(
-                &format!("workspace.{name}"),
-                section.concurrency,
-                Duration::ZERO,
-            ),
+            image,
             readable: manifest.readable_in_workspace(name),
             section,
             _empty: empty,
@@ -57,26 +60,32 @@ impl Site {
         Setup {
             limits: self.section.limits,
             skip: self.section.skip.clone(),
+            place: self.section.place().to_owned(),
+            left_out: Vec::new(),
+            heir: None,
         }
     }
 }
 
-/// Runs a command in an empty sandbox of a section.
+/// Checks the template of a section, and runs a command in an empty sandbox. Returns the digest of its image.
 ///
 /// # Errors
 /// The reason why this machine cannot do that, with the cure.
-pub async fn try_sandbox(manifest: &Manifest, name: &str) -> Result<(), String> {
+pub async fn try_sandbox(manifest: &Manifest, name: &str) -> Result<Option<String>, String> {
     let site = Site::new(manifest, name, &[], true)?;
+    site.template.check()?;
+    let image = site.image.as_ref().map(Image::digest).transpose()?;
     let started = Sandbox::start(&site.cells, site.setup(), &Tree::new(), |_| {
         Ok(Default::default())
     })
     .await;
     let action = Action::Run {
-        command: format!("touch {WORKSPACE}/tried"),
+        command: ": > tried".to_owned(),
         timeout_s: site.section.limits.timeout_s,
     };
     let order = Order {
         action,
+        agent: name.to_owned(),
         room_bytes: u64::MAX,
         follows_links: true,
     };
@@ -89,7 +98,7 @@ pub async fn try_sandbox(manifest: &Manifest, name: &str) -> Result<(), String> 
     {
         Done::Command(Ran {
             exit_code: Some(0), ..
-        }) => Ok(()),
+        }) => Ok(image),
         other => Err(format!("a simple command has failed: {other:?}")),
     }
 }

@@ -1,12 +1,14 @@
 //! Brings a template into the ledger. Each version stores only what differs from the one before.
 
+mod credentials;
+
 use crate::error::{Result, WorkspaceError};
 use crate::history::{Line, Owner, Recorder, State, Step};
 use crate::layout::{readable, real};
-use crate::scan::{Found, Rules, ScanError, Tracker, skipping};
+use crate::scan::{Found, Rules, ScanError, Tracker};
+use crate::skip::Skip;
 use crate::tree::WORKSPACE;
 use crate::wire::mib;
-use ignore::gitignore::Gitignore;
 use manes_engine::provider::GrantedFolder;
 use manes_ledger::Ledger;
 use manes_manifest::{Manifest, WorkspaceSection};
@@ -17,13 +19,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::Mutex;
 
-const CREDENTIALS: [&str; 2] = [".env", ".env.local"];
-
 pub(crate) struct Template {
     line: Line,
     folder: Option<DirectoryGrant>,
     project: PathBuf,
-    skip: Gitignore,
+    pub(crate) skip: Skip,
+    /// True if the folder has its own place in the sandbox, so that its scripts find their paths.
+    is_in_place: bool,
     /// The readable folders inside of it, which a sandbox mounts instead.
     mounted: Vec<PathBuf>,
     disk_mib: u32,
@@ -36,11 +38,15 @@ impl Template {
         manifest: &Manifest,
         name: &str,
         section: &WorkspaceSection,
+        of_image: Option<PathBuf>,
     ) -> Result<Self, String> {
         let folder = section
             .template
             .as_ref()
-            .map(|folder| manifest.resolve(folder));
+            .map(|folder| manifest.resolve(folder))
+            .or_else(|| of_image.clone());
+        let is_in_place =
+            |folder: PathBuf| folder == Path::new(section.place()) || Some(folder) == of_image;
         if folder
             .as_ref()
             .is_some_and(|folder| folder.join(".git").is_file())
@@ -61,10 +67,14 @@ impl Template {
                 name: name.to_owned(),
                 owner: Owner::Template,
             },
+            is_in_place: folder
+                .as_ref()
+                .map(|folder| real(manifest, folder))
+                .is_some_and(is_in_place),
             mounted: section.read.iter().filter_map(inside).collect(),
             folder: folder.as_deref().map(readable).transpose()?,
             project: manifest.folder.clone(),
-            skip: skipping(&section.skip).map_err(|why| format!("`skip`: {why}"))?,
+            skip: Skip::new(&section.skip).map_err(|why| format!("`skip`: {why}"))?,
             disk_mib: section.limits.disk_mib,
             last: Mutex::default(),
         })
@@ -77,9 +87,7 @@ impl Template {
             Some((position, tracker)) => (Some(position), tracker),
             None => self.recorded(ledger)?,
         };
-        let found = self
-            .scan(&mut tracker)
-            .map_err(|why| WorkspaceError::Unusable(format!("cannot copy its template: {why}")))?;
+        let found = self.scan(&mut tracker).map_err(WorkspaceError::Unusable)?;
         let position = match parent {
             Some(position) if found.changes.is_empty() => position,
             _ => {
@@ -117,23 +125,41 @@ impl Template {
     }
 
     fn skips(&self, path: &Path, is_folder: bool) -> bool {
-        let verdict = self.skip.matched(path, is_folder);
-        if verdict.is_none() && !is_folder && CREDENTIALS.iter().any(|name| path.ends_with(name)) {
-            let (name, file) = (
-                &self.line.name,
-                path.strip_prefix(WORKSPACE).unwrap_or(path).display(),
-            );
+        let own = path.strip_prefix(WORKSPACE).unwrap_or(path);
+        let real = Path::new(self.folder.as_ref().map_or("", DirectoryGrant::host)).join(own);
+        let (name, file) = (&self.line.name, own.display());
+        if self
+            .mounted
+            .iter()
+            .any(|mounted| Some(&**mounted) == path.parent())
+        {
+            return true;
+        }
+        if let Some(is_skipped) = self.skip.verdict(path, is_folder) {
+            return is_skipped;
+        }
+        if !is_folder && credentials::is_credential(&real) {
             tracing::warn!(target: "manes::manifest", "[workspace.{name}]: {file} is not copied, because the ledger would keep its credentials for good; add \"{file}\" to `skip`, or \"!{file}\" to copy it");
             return true;
         }
-        verdict.is_ignore()
-            || self
-                .mounted
-                .iter()
-                .any(|mounted| Some(&**mounted) == path.parent())
+        if path.ends_with("pyvenv.cfg") && !self.is_in_place {
+            let folder = real.parent().unwrap_or(&real).display();
+            tracing::warn!(target: "manes::manifest", "[workspace.{name}]: the scripts of a virtual environment fail in its copy; name {folder} in `read`, or add it to `skip`");
+        }
+        false
+    }
+
+    /// Finds out whether the folder can be copied, and records nothing.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        self.scan(&mut Tracker::default()).map(drop)
     }
 
     fn scan(&self, tracker: &mut Tracker) -> Result<Found, String> {
+        self.changes(tracker)
+            .map_err(|why| format!("cannot copy its template: {why}"))
+    }
+
+    fn changes(&self, tracker: &mut Tracker) -> Result<Found, String> {
         let open = |grant| {
             GrantedFolder::open(grant, &self.project)
                 .map_err(|why| why.to_string())?

@@ -30,7 +30,14 @@ pub fn list(section: &WorkspaceSection) -> Vec<Tool> {
     let text = |description: &str| json!({ "type": "string", "description": description });
     let number =
         |description: &str| json!({ "type": "integer", "minimum": 1, "description": description });
-    let path = text("Absolute, or relative to /workspace.");
+    let place = section.place();
+    let path = text(&format!("Absolute, or relative to {place}."));
+    let root = match section.image {
+        Some(_) => {
+            " You are root, the only user: chown and su succeed without an effect. Changes outside of that folder, your home and /tmp last until a result says that they are gone."
+        }
+        None => "",
+    };
     let network = match section.connect.as_slice() {
         [] => "There is no network except localhost.".to_owned(),
         allowed => format!(
@@ -39,7 +46,7 @@ pub fn list(section: &WorkspaceSection) -> Vec<Tool> {
         ),
     };
     let run = format!(
-        "Runs a command with bash, without input, and returns its exit code and its output, of which a long one loses its middle. Your files are in /workspace. \
+        "Runs a command with bash, without input, and returns its exit code and its output, of which a long one loses its middle. Your files are in {place}.{root} \
          Files, the current folder and exported variables carry over. A background process runs only while a command runs, and its later output is lost unless it goes to a file. {network}"
     );
     let seconds = number(&format!(
@@ -73,7 +80,7 @@ pub fn list(section: &WorkspaceSection) -> Vec<Tool> {
         ),
         tool(
             "diff",
-            "Returns a patch with all changes in /workspace since its beginning.",
+            &format!("Returns a patch with all changes in {place} since its beginning."),
             &[],
             json!({ "path": text("Only this file or folder.") }),
         ),

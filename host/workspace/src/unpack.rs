@@ -5,7 +5,7 @@ use crate::scan::{Stamp, open};
 use crate::tree::Node;
 use bytes::Bytes;
 use manes_format::ids::Digest;
-use rustix::fs::{Mode, OFlags, fstat, mkdirat, symlinkat};
+use rustix::fs::{AtFlags, Mode, OFlags, mkdirat, statat, symlinkat};
 use rustix::io::Errno;
 use std::fs::{File, Permissions};
 use std::io::{self, Write as _};
@@ -43,7 +43,7 @@ impl<'a> Unpacker<'a> {
         path: &Path,
         node: &Node,
         mut chunk: impl FnMut(&Digest) -> Result<Bytes>,
-    ) -> Result<Option<Stamp>> {
+    ) -> Result<Stamp> {
         self.leave_for(path)?;
         let (parent, folder) = self
             .open
@@ -53,13 +53,14 @@ impl<'a> Unpacker<'a> {
         let name = name.ok_or_else(|| {
             io::Error::other(format!("{path:?} lies in no folder of the workspace"))
         })?;
+        let mut entered = None;
         match node {
             Node::Folder { mode } => {
                 match mkdirat(folder, name, Mode::RWXU) {
                     Err(Errno::EXIST) => {}
                     made => made.map_err(io::Error::from)?,
                 }
-                self.open.push((
+                entered = Some((
                     path.to_owned(),
                     open(folder, name, OFlags::DIRECTORY)?,
                     *mode,
@@ -78,10 +79,11 @@ impl<'a> Unpacker<'a> {
                 }
                 file.set_modified(UNIX_EPOCH + Duration::from_nanos(*modified_ns))?;
                 set_mode(&file, *mode)?;
-                return Ok(Some(Stamp::of(&fstat(&file).map_err(io::Error::from)?)));
             }
         }
-        Ok(None)
+        let stat = statat(folder, name, AtFlags::SYMLINK_NOFOLLOW).map_err(io::Error::from)?;
+        self.open.extend(entered);
+        Ok(Stamp::of(&stat))
     }
 
     fn leave_for(&mut self, path: &Path) -> io::Result<()> {

@@ -9,17 +9,25 @@ use bytes::Bytes;
 use manes_manifest::WorkspaceLimits;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
 use std::io;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Setup {
     pub(crate) limits: WorkspaceLimits,
     pub(crate) skip: Vec<String>,
+    /// Where commands find the copy.
+    pub(crate) place: String,
+    /// The tracked files that `skip` has kept out of the template.
+    pub(crate) left_out: Vec<OsString>,
+    /// The agent that continues the [shell of version 0.5.0](crate::tree::OLD_SHELL).
+    pub(crate) heir: Option<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Order {
     pub(crate) action: Action,
+    pub(crate) agent: String,
     /// The most that its changes may add to the ledger.
     pub(crate) room_bytes: u64,
     /// If not, a path that leads through a link gets [`Done::Link`].

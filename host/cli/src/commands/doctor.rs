@@ -231,7 +231,11 @@ async fn workspaces(global: &Global) -> Vec<DoctorCheck> {
     let (what, mut checks) = ("workspace", Vec::new());
     for name in manifest.workspace.keys() {
         checks.push(match manes_workspace::try_sandbox(&manifest, name).await {
-            Ok(()) => DoctorCheck::good(what, format!("{name} has run a command in its sandbox")),
+            Ok(None) => DoctorCheck::good(what, format!("{name} has run a command in its sandbox")),
+            Ok(Some(image)) => DoctorCheck::good(
+                what,
+                format!("{name} has run a command on the image {image}"),
+            ),
             Err(why) => DoctorCheck::bad(what, format!("{name} cannot run commands"), why),
         });
     }

@@ -8,7 +8,7 @@ use seccompiler::{
 use std::collections::BTreeMap;
 
 /// System calls that reach other processes, their keys or the kernel, or that would get around the filter.
-const REFUSED: [i64; 23] = [
+const REFUSED: [i64; 15] = [
     libc::SYS_add_key,
     libc::SYS_bpf,
     libc::SYS_fanotify_init,
@@ -23,10 +23,13 @@ const REFUSED: [i64; 23] = [
     libc::SYS_open_by_handle_at,
     libc::SYS_perf_event_open,
     libc::SYS_pidfd_getfd,
+    libc::SYS_request_key,
+];
+/// The calls of debuggers and databases. Only an attended cell gets them: they stay inside of it, and its attendant counts the segments.
+const SHARING: [i64; 8] = [
     libc::SYS_process_vm_readv,
     libc::SYS_process_vm_writev,
     libc::SYS_ptrace,
-    libc::SYS_request_key,
     libc::SYS_semctl,
     libc::SYS_semop,
     libc::SYS_semtimedop,
@@ -56,11 +59,21 @@ pub(super) fn beside_host(has_network: bool) -> Result<BpfProgram, Failure> {
     }
     let sockets = Vec::from_iter(sockets.transpose()?);
     let rules = [(libc::SYS_socket, sockets), (libc::SYS_socketpair, pairs)];
-    refusing(always(REFUSED).chain(rules).collect(), libc::EPERM)
+    refusing(
+        always(REFUSED)
+            .chain(always(SHARING))
+            .chain(rules)
+            .collect(),
+        libc::EPERM,
+    )
+}
+
+pub(super) fn in_namespaces() -> Result<BpfProgram, Failure> {
+    in_own_network(&SHARING)
 }
 
 /// For a program in its own network. Further families of sockets, such as vsock, would lead out of it.
-pub(super) fn in_namespaces() -> Result<BpfProgram, Failure> {
+fn in_own_network(refused: &[i64]) -> Result<BpfProgram, Failure> {
     let sockets = other_family(&[
         libc::AF_INET,
         libc::AF_INET6,
@@ -68,7 +81,7 @@ pub(super) fn in_namespaces() -> Result<BpfProgram, Failure> {
         libc::AF_UNIX,
     ])?;
     refusing(
-        always(REFUSED)
+        always(REFUSED.iter().chain(refused).copied())
             .chain([(libc::SYS_socket, vec![sockets])])
             .collect(),
         libc::EPERM,
@@ -76,11 +89,29 @@ pub(super) fn in_namespaces() -> Result<BpfProgram, Failure> {
 }
 
 /// For the commands of an attended cell. In a namespace of their own, they could mount a file system that no limit covers.
-pub(super) fn without_mounts() -> Result<BpfProgram, Failure> {
-    refusing(
-        always([libc::SYS_fsopen, libc::SYS_mount]).collect(),
-        libc::EPERM,
-    )
+pub(super) fn attended() -> Result<BpfProgram, Failure> {
+    in_own_network(&[libc::SYS_fsopen, libc::SYS_mount])
+}
+
+/// For root on an image, who is the only user that the kernel knows there. Installers and servers fail if they cannot name another
+/// one, so these calls succeed without an effect.
+pub(super) fn with_one_user() -> Result<BpfProgram, Failure> {
+    #[cfg(target_arch = "x86_64")]
+    const OLDER: [i64; 2] = [libc::SYS_chown, libc::SYS_lchown];
+    #[cfg(not(target_arch = "x86_64"))]
+    const OLDER: [i64; 0] = [];
+    let changes = always([
+        libc::SYS_fchown,
+        libc::SYS_fchownat,
+        libc::SYS_setgid,
+        libc::SYS_setgroups,
+        libc::SYS_setregid,
+        libc::SYS_setresgid,
+        libc::SYS_setresuid,
+        libc::SYS_setreuid,
+        libc::SYS_setuid,
+    ]);
+    refusing(changes.chain(always(OLDER)).collect(), 0)
 }
 
 /// For a program that may start threads, but no process. A filter cannot read the flags of `clone3`, so that call seems to be missing.

@@ -1,8 +1,7 @@
-//! The tools that read, write and edit a file.
+//! The tools that read and write a file.
 
-use crate::tree::WORKSPACE;
 use crate::wire::Done;
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{CWD, Mode, OFlags, ResolveFlags};
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::path::{Component, Path, PathBuf};
@@ -13,15 +12,15 @@ const FILE_MIB_MAX: u64 = 64;
 /// The most text that one read returns.
 const TEXT_BYTES_MAX: usize = 32 << 10;
 
-pub(super) fn resolve(path: &str) -> PathBuf {
+pub(super) fn resolve(place: &Path, path: &str) -> PathBuf {
     match path.strip_prefix("~/") {
         Some(rest) => Path::new(manes_process::HOME).join(rest),
-        None => Path::new(WORKSPACE).join(path),
+        None => place.join(path),
     }
 }
 
 /// The file behind a path, if the path leads through a symbolic link. The file need not exist yet.
-pub(super) fn linked(path: &str) -> Option<String> {
+pub(super) fn linked(path: &Path) -> Option<String> {
     fn follow(mut here: PathBuf, path: &Path, links: &mut u32) -> PathBuf {
         for step in path.components() {
             if step == Component::ParentDir {
@@ -40,20 +39,31 @@ pub(super) fn linked(path: &str) -> Option<String> {
         here
     }
     let mut links = 0;
-    let file = follow(PathBuf::new(), &resolve(path), &mut links);
+    let file = follow(PathBuf::new(), path, &mut links);
     (links > 0).then(|| file.to_string_lossy().into_owned())
 }
 
 /// Lets a tool work on the file that a model has named.
-pub(super) fn at(path: &str, work: impl FnOnce(&Path) -> io::Result<String>) -> Done {
-    let file = resolve(path);
+pub(super) fn at(place: &Path, path: &str, work: impl FnOnce(&Path) -> io::Result<String>) -> Done {
+    let file = resolve(place, path);
     Done::File(work(&file).map_err(|why| format!("{}: {why}", file.display())))
 }
 
-/// A pipe or a device would let the attendant wait for ever.
+/// A pipe or a device would let the attendant wait for ever, and the links in `/proc` lead to its own descriptors.
 fn open(path: &Path, flags: OFlags) -> io::Result<File> {
     let flags = flags | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
-    let file = File::from(rustix::fs::open(path, flags, Mode::from_raw_mode(0o644))?);
+    let mode = Mode::from_raw_mode(if flags.contains(OFlags::CREATE) {
+        0o644
+    } else {
+        0
+    });
+    let file = File::from(rustix::fs::openat2(
+        CWD,
+        path,
+        flags,
+        mode,
+        ResolveFlags::NO_MAGICLINKS,
+    )?);
     match file.metadata()? {
         kind if kind.is_file() => Ok(file),
         kind if kind.is_dir() => Err(io::Error::other("it is a folder; list it with a command")),
@@ -128,60 +138,9 @@ pub(super) fn write(path: &Path, content: &[u8]) -> io::Result<String> {
     ))
 }
 
-pub(super) fn edit(path: &Path, old: &str, new: &str) -> io::Result<String> {
-    let (edited, line) = replaced(&content(path)?, old, new).map_err(io::Error::other)?;
-    write(path, &edited)?;
-    Ok(format!("changed {} at line {line}", path.display()))
-}
-
-/// The new content, and the line at which the change begins. All other bytes stay, whatever their encoding is.
-fn replaced(content: &[u8], old: &str, new: &str) -> Result<(Vec<u8>, usize), String> {
-    // Models write line feeds, also for a file from Windows.
-    let mut ends = content
-        .split_inclusive(|byte| *byte == b'\n')
-        .filter(|line| line.ends_with(b"\n"))
-        .peekable();
-    let needs_returns =
-        ends.peek().is_some() && ends.all(|line| line.ends_with(b"\r\n")) && !old.contains('\r');
-    let [old, new] = [old, new].map(|text| match needs_returns {
-        true => text.replace("\r\n", "\n").replace('\n', "\r\n"),
-        false => text.to_owned(),
-    });
-    let find =
-        |from: usize| Some(from + memchr::memmem::find(content.get(from..)?, old.as_bytes())?);
-    let line = |at: usize| content.split_at(at).0.split(|byte| *byte == b'\n').count();
-    let at = find(0).ok_or(
-        "it does not contain `old`; read the file, and copy the text with its white space",
-    )?;
-    if let Some(again) = find(at + 1) {
-        return Err(format!(
-            "`old` occurs at line {} and again at line {}; include more of the text around it",
-            line(at),
-            line(again)
-        ));
-    }
-    let (before, after) = (content.split_at(at).0, content.split_at(at + old.len()).1);
-    Ok(([before, new.as_bytes(), after].concat(), line(at)))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_edit_keeps_the_encoding_and_the_line_ends() {
-        let edited = replaced(b"caf\xe9\r\na\r\nb\r\n", "a\nb", "a\nx\nb");
-        assert_eq!(edited, Ok((b"caf\xe9\r\na\r\nx\r\nb\r\n".to_vec(), 2)));
-    }
-
-    #[test]
-    fn overlapping_places_are_ambiguous() {
-        assert!(
-            replaced(b"x\nx\nx\n", "x\nx", "y")
-                .unwrap_err()
-                .contains("again at line 2")
-        );
-    }
 
     #[test]
     fn the_pages_of_a_file_add_up_to_it() {

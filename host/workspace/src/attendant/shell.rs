@@ -2,12 +2,10 @@
 
 use super::output::Output;
 use super::variables::{self, FOLDER, Variables};
-use crate::tree::WORKSPACE;
 use crate::wire::{Ran, Stop, mib};
 use manes_manifest::WorkspaceLimits;
 use manes_process::Inside;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read as _};
 use std::os::fd::{AsFd as _, BorrowedFd};
@@ -21,10 +19,14 @@ use tokio::time::Instant;
 /// Its input is a file with the command, to which it appends its variables. So a command can be of any length, and `pkill -f` does not find it.
 const SCRIPT: &str = r#"exec 199<&0 </dev/null; IFS= read -rd '' _manes <&199; trap '{ /usr/bin/env -0 >&199 || :; } 2>/dev/null' EXIT; eval "$_manes""#;
 const CHECK_INTERVAL: Duration = Duration::from_millis(25);
+/// The time between SIGTERM and SIGKILL.
+const GRACE: Duration = Duration::from_secs(3);
 /// The default of Linux for the largest pipe.
 const PIPE_BYTES_MAX: usize = 1 << 20;
 
-pub(super) struct Shell {
+pub(super) struct Shell<'a> {
+    /// The copy, as commands find it and as an open folder.
+    copy: (&'a Path, BorrowedFd<'a>),
     variables: Variables,
     limits: WorkspaceLimits,
     /// The output of processes that have outlived their commands. It is discarded.
@@ -47,10 +49,6 @@ pub(super) fn wait_for<'a>(
     poll(&mut sources, Timespec::try_from(time).ok().as_ref()).is_ok_and(|ready| ready > 0)
 }
 
-pub(super) fn is_disk_full() -> bool {
-    rustix::fs::statvfs(WORKSPACE).is_ok_and(|disk| disk.f_bfree == 0 || disk.f_ffree == 0)
-}
-
 /// What a pipe contains now. `None` if nobody can write to it any more.
 fn available<'a>(mut pipe: &PipeReader, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
     match pipe.read(buffer) {
@@ -59,15 +57,24 @@ fn available<'a>(mut pipe: &PipeReader, buffer: &'a mut [u8]) -> Option<&'a [u8]
     }
 }
 
-impl Shell {
-    pub(super) fn new(variables: BTreeMap<String, String>, limits: WorkspaceLimits) -> Self {
+impl<'a> Shell<'a> {
+    pub(super) fn new(
+        variables: Variables,
+        limits: WorkspaceLimits,
+        copy: (&'a Path, BorrowedFd<'a>),
+    ) -> Self {
         Self {
-            variables: Variables::new(variables),
+            copy,
+            variables,
             limits,
             left: Vec::new(),
             buffer: vec![0; PIPE_BYTES_MAX],
             remarks: Vec::new(),
         }
+    }
+
+    pub(super) fn is_disk_full(&self) -> bool {
+        rustix::fs::fstatvfs(self.copy.1).is_ok_and(|disk| disk.f_bfree == 0 || disk.f_ffree == 0)
     }
 
     pub(super) fn keep_paused(&mut self, inside: &mut dyn Inside) {
@@ -82,6 +89,7 @@ impl Shell {
     pub(super) fn run(
         &mut self,
         inside: &mut dyn Inside,
+        agent: &str,
         command: &str,
         timeout_s: u32,
     ) -> io::Result<Ran> {
@@ -89,16 +97,22 @@ impl Shell {
         input.write_all_at(command.as_bytes(), 0)?;
         let (pipe, written) = io::pipe()?;
         rustix::io::ioctl_fionbio(&pipe, true)?;
-        let bash = self.bash(&input, written)?;
+        let bash = self.bash(agent, &input, written)?;
         inside.resume();
         let ended = inside.start(bash)?;
 
         let (mut pipe, mut output) = (Some(pipe), Output::default());
         let (began, mut checked) = (Instant::now(), Instant::now());
+        let mut terminated = None::<Instant>;
         let end = loop {
             let pipes = pipe.iter().chain(&self.left).map(PipeReader::as_fd);
-            wait_for(pipes.chain([ended.as_fd()]), CHECK_INTERVAL);
+            wait_for(
+                pipes.chain(terminated.is_none().then(|| ended.as_fd())),
+                CHECK_INTERVAL,
+            );
             let status = inside.reap();
+            let is_over =
+                terminated.is_some_and(|since| since.elapsed() >= GRACE || !inside.has_command());
             self.left
                 .retain(|pipe| available(pipe, &mut self.buffer).is_some());
             pipe.take_if(|pipe| {
@@ -116,20 +130,32 @@ impl Shell {
                 checked = Instant::now();
             }
             match status {
+                _ if is_over => break Err(Stop::Time(timeout_s)),
+                _ if terminated.is_some() => {}
                 Some(status) => {
                     break Ok(status
                         .code()
                         .unwrap_or_else(|| 128 + status.signal().unwrap_or(0)));
                 }
                 None if began.elapsed().as_secs() >= timeout_s.into() => {
-                    break Err(Stop::Time(timeout_s));
+                    inside.terminate_command();
+                    terminated = Some(Instant::now());
                 }
                 None => {}
             }
         };
         self.left.extend(pipe);
         match end {
-            Ok(_) => self.finish(inside, &input, command.len())?,
+            Ok(_) => self.finish(inside, agent, &input, command.len())?,
+            Err(Stop::Time(_)) if inside.end_command() => {
+                inside.pause();
+                self.keep_paused(inside);
+            }
+            Err(Stop::Time(_)) => {
+                inside.end_all();
+                self.remarks
+                    .push("the processes of earlier commands were ended too".to_owned());
+            }
             Err(_) => inside.end_all(),
         }
         let (output, cut_bytes) = output.finish();
@@ -142,17 +168,18 @@ impl Shell {
         })
     }
 
-    fn bash(&mut self, input: &File, output: PipeWriter) -> io::Result<Command> {
-        let mut variables = self.variables.current();
+    fn bash(&mut self, agent: &str, input: &File, output: PipeWriter) -> io::Result<Command> {
+        let mut variables = self.variables.current(agent);
         let folder = variables
             .entry(FOLDER.into())
-            .or_insert_with(|| WORKSPACE.into());
+            .or_insert_with(|| self.copy.0.into());
         if !Path::new(folder).is_dir() {
             self.remarks.push(format!(
-                "{} no longer exists, so the command began in {WORKSPACE}",
-                folder.display()
+                "{} no longer exists, so the command began in {}",
+                folder.display(),
+                self.copy.0.display()
             ));
-            *folder = WORKSPACE.into();
+            *folder = self.copy.0.into();
         }
         let mut bash = Command::new("/bin/bash");
         bash.args(["-c", SCRIPT, "bash"])
@@ -168,16 +195,19 @@ impl Shell {
     fn excess(&self, inside: &mut dyn Inside) -> Option<Stop> {
         if inside.processes() > self.limits.processes as usize {
             Some(Stop::Processes)
-        } else if is_disk_full() {
+        } else if self.is_disk_full() {
             Some(Stop::Disk)
         } else {
-            (inside.memory_bytes() > mib(self.limits.memory_mib)).then_some(Stop::Memory)
+            inside
+                .exceeds(mib(self.limits.memory_mib))
+                .then_some(Stop::Memory)
         }
     }
 
     fn finish(
         &mut self,
         inside: &mut dyn Inside,
+        agent: &str,
         input: &File,
         command_bytes: usize,
     ) -> io::Result<()> {
@@ -186,7 +216,7 @@ impl Shell {
         let mut list = vec![0; variables::BYTES_MAX];
         let length = input.read_at(&mut list, command_bytes as u64)?;
         list.truncate(length);
-        if !self.variables.keep(&list) {
+        if !self.variables.keep(agent, &list) {
             self.remarks.push(
                 "the next command does not inherit the folder and the variables of this one"
                     .to_owned(),

@@ -1,23 +1,27 @@
-//! Carries the current folder and the exported variables from one command to the next. They are in a file, and so a part of each step.
+//! Carries the current folder and the exported variables from one command of an agent to its next. They are in a file, and so a part of each step.
 
 use super::files;
-use crate::tree::WORKSPACE;
+use crate::scan::open;
+use crate::tree::OLD_SHELL;
+use rustix::fs::OFlags;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
+use std::io::{Read as _, Write as _};
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 pub(super) const FOLDER: &str = "PWD";
 /// Each shell sets these anew.
-const PASSING: [&str; 3] = ["_", "OLDPWD", "SHLVL"];
+const PASSING: [&str; 2] = ["_", "SHLVL"];
 /// With more, the next shell might not start.
 pub(super) const BYTES_MAX: usize = 120 << 10;
 
-/// Those of the manifest. Only the differences from them are kept, so a changed manifest reaches existing workspaces.
-pub(super) struct Variables(BTreeMap<OsString, OsString>);
-
-fn file() -> PathBuf {
-    Path::new(manes_process::HOME).join(".manes-shell")
+pub(super) struct Variables {
+    /// Those of the manifest. Only the differences from them are kept, so a changed manifest reaches existing workspaces.
+    given: BTreeMap<OsString, OsString>,
+    shells: OwnedFd,
+    heir: Option<String>,
 }
 
 /// Reads the output of `env -0`. A name without a value stands for a variable that was unset.
@@ -28,27 +32,40 @@ fn parse(list: &[u8]) -> impl Iterator<Item = (&OsStr, Option<&OsStr>)> {
     })
 }
 
-fn kept() -> Vec<u8> {
-    files::content(&file())
-        .ok()
-        .filter(|list| list.len() <= BYTES_MAX)
-        .unwrap_or_default()
-}
-
 impl Variables {
-    pub(super) fn new(mut given: BTreeMap<String, String>) -> Self {
-        given.insert(FOLDER.to_owned(), WORKSPACE.to_owned());
-        Self(
-            given
-                .into_iter()
-                .map(|(name, value)| (name.into(), value.into()))
-                .collect(),
-        )
+    pub(super) fn new(
+        given: BTreeMap<String, String>,
+        place: &Path,
+        shells: OwnedFd,
+        heir: Option<String>,
+    ) -> Self {
+        let given = given
+            .into_iter()
+            .map(|(name, value)| (name.into(), value.into()));
+        Self {
+            given: given.chain([(FOLDER.into(), place.into())]).collect(),
+            shells,
+            heir,
+        }
     }
 
-    pub(super) fn current(&self) -> BTreeMap<OsString, OsString> {
-        let mut all = self.0.clone();
-        for (name, value) in parse(&kept()) {
+    fn kept(&self, agent: &str) -> Vec<u8> {
+        let mut list = Vec::new();
+        match open(self.shells.as_fd(), agent, OFlags::RDONLY) {
+            Ok(mut file) => drop(file.read_to_end(&mut list)),
+            Err(_) if self.heir.as_deref() == Some(agent) => {
+                list = files::content(OLD_SHELL.as_ref()).unwrap_or_default()
+            }
+            Err(_) => {}
+        }
+        Some(list)
+            .filter(|list| list.len() <= BYTES_MAX)
+            .unwrap_or_default()
+    }
+
+    pub(super) fn current(&self, agent: &str) -> BTreeMap<OsString, OsString> {
+        let mut all = self.given.clone();
+        for (name, value) in parse(&self.kept(agent)) {
             all.remove(name);
             all.extend(value.map(|value| (name.to_owned(), value.to_owned())));
         }
@@ -56,16 +73,16 @@ impl Variables {
     }
 
     /// Takes the output of `env -0`. Returns false if the next command will not get these variables.
-    pub(super) fn keep(&self, list: &[u8]) -> bool {
+    pub(super) fn keep(&self, agent: &str, list: &[u8]) -> bool {
         let mut all: BTreeMap<_, _> = self
-            .0
+            .given
             .keys()
             .map(|name| (&**name, None))
             .chain(parse(list))
             .collect();
         all.retain(|name, value| {
             PASSING.iter().all(|passing| name != passing)
-                && self.0.get(*name).map(|given| &**given) != *value
+                && self.given.get(*name).map(|given| &**given) != *value
         });
         let mut changed = Vec::new();
         for (name, value) in all {
@@ -77,7 +94,14 @@ impl Variables {
             );
             changed.push(0);
         }
-        (1..BYTES_MAX).contains(&list.len())
-            && (changed == kept() || files::write(&file(), &changed).is_ok())
+        let write = || {
+            open(
+                self.shells.as_fd(),
+                agent,
+                OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC,
+            )?
+            .write_all(&changed)
+        };
+        (1..BYTES_MAX).contains(&list.len()) && (changed == self.kept(agent) || write().is_ok())
     }
 }

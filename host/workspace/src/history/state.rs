@@ -2,14 +2,15 @@
 
 use super::step::{Step, content, record};
 use crate::error::{Result, WorkspaceError};
-use crate::tree::{Node, Tree};
+use crate::tree::{Change, Node, Tree};
 use bytes::Bytes;
 use manes_format::cbor::Item;
 use manes_format::ids::{Digest, FlowId};
 use manes_format::record::WorkspacePart;
+use manes_ledger::RecordQuery;
 use manes_ledger::records::Records;
-use std::collections::HashMap;
-use std::path::Path;
+use std::collections::{HashMap, VecDeque};
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, Default)]
 pub struct State {
@@ -20,6 +21,8 @@ pub struct State {
     pub template: u64,
     /// The flow of its step, and what that flow has recorded.
     pub(crate) recorded: (Option<FlowId>, u64),
+    /// The first path of each file that was moved since the template.
+    pub(crate) origins: HashMap<PathBuf, PathBuf>,
     /// The steps that lead to it, its own first.
     steps: Vec<u64>,
     chunks: HashMap<Digest, u64>,
@@ -66,9 +69,12 @@ impl State {
             }
             next = step.parent;
             state.steps.push(at);
-            steps.push(step);
+            steps.push((step, entry.envelope.flow.is_some()));
         }
-        for step in steps.into_iter().rev() {
+        for (step, is_own) in steps.into_iter().rev() {
+            if is_own {
+                state.follow_moves(&step.changes);
+            }
             state.chunks.extend(step.chunks);
             for (path, node) in step.changes {
                 match node {
@@ -78,6 +84,63 @@ impl State {
             }
         }
         Ok(state)
+    }
+
+    /// A file has moved if one step removes it, and puts the same content with the same time elsewhere.
+    fn follow_moves(&mut self, changes: &[Change]) {
+        let mut gone = HashMap::new();
+        for (path, _) in changes
+            .iter()
+            .filter(|(_, node)| node.as_ref().is_none_or(Node::is_folder))
+        {
+            let path = Path::new(path);
+            if let Some(old) = self.tree.get(path).filter(|old| !old.is_folder()) {
+                let origin = self.origins.remove(path).unwrap_or_else(|| path.to_owned());
+                gone.entry(old)
+                    .or_insert_with(VecDeque::new)
+                    .push_back(origin);
+            }
+        }
+        for (path, node) in changes {
+            let origin = node
+                .as_ref()
+                .and_then(|node| gone.get_mut(node)?.pop_front());
+            self.origins
+                .extend(origin.map(|origin| (path.into(), origin)));
+        }
+    }
+
+    /// The agent whose call has last changed a file, if the records say so.
+    pub(crate) fn author(&self, records: &impl Records, file: &str) -> Result<Option<String>> {
+        for at in &self.steps {
+            let entry = record(records, *at, WorkspacePart::Step)?;
+            if Step::of(&entry)?
+                .changes
+                .iter()
+                .all(|(path, _)| path != file)
+            {
+                continue;
+            }
+            let (flow, activation) = (entry.envelope.flow, entry.envelope.activation);
+            let positions = flow
+                .map(|flow| records.positions(&RecordQuery::Flow(flow)))
+                .transpose()?;
+            for position in positions
+                .into_iter()
+                .flatten()
+                .filter(|_| activation.is_some())
+            {
+                let mut same = records
+                    .window(position, 1)?
+                    .into_iter()
+                    .filter(|other| other.envelope.activation == activation);
+                if let Some(agent) = same.find_map(|other| other.envelope.agent.clone()) {
+                    return Ok(Some(agent));
+                }
+            }
+            break;
+        }
+        Ok(None)
     }
 
     /// A piece of one of its files.

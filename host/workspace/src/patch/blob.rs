@@ -4,7 +4,7 @@ use crate::error::Result;
 use crate::history::State;
 use crate::tree::{Node, WORKSPACE};
 use manes_ledger::records::Records;
-use sha1::{Digest as _, Sha1};
+use sha1::Digest;
 use std::io;
 use std::path::Path;
 
@@ -97,11 +97,11 @@ impl<'a, R: Records> Blob<'a, R> {
     }
 
     /// The name of its object in git.
-    pub(super) fn id(&self) -> Result<String> {
+    pub(super) fn id<Hash: Digest>(&self) -> Result<String> {
         if self.mode().is_none() {
-            return Ok("0".repeat(40));
+            return Ok("0".repeat(2 * <Hash as Digest>::output_size()));
         }
-        let mut hash = Sha1::new();
+        let mut hash = Hash::new();
         hash.update(format!("blob {}\0", self.size()));
         self.read(|piece| {
             hash.update(piece);

@@ -1,4 +1,4 @@
-//! What the `.gitignore` files of a state ignore.
+//! What the `.gitignore` files of a state ignore, together with `.git/info/exclude`.
 
 use super::blob::Blob;
 use crate::error::Result;
@@ -57,17 +57,24 @@ impl<'a, R: Records> Ignored<'a, R> {
     }
 
     fn rules(&mut self, folder: &Path) -> Result<Option<Gitignore>> {
-        let file = Blob::new(self.records, self.state, &folder.join(".gitignore"));
-        if file.is_link() || !(1..=self.room_bytes).contains(&file.size()) {
+        let mut text = String::new();
+        // A later rule wins.
+        for name in [".git/info/exclude", ".gitignore"] {
+            let file = Blob::new(self.records, self.state, &folder.join(name));
+            if !file.is_link() && (1..=self.room_bytes).contains(&file.size()) {
+                self.room_bytes -= file.size();
+                let own = file.text()?.unwrap_or_default();
+                text.extend([
+                    String::from_utf8_lossy(&own).trim_start_matches('\u{feff}'),
+                    "\n",
+                ]);
+            }
+        }
+        if text.is_empty() {
             return Ok(None);
         }
-        self.room_bytes -= file.size();
-        let text = file.text()?.unwrap_or_default();
         let mut builder = GitignoreBuilder::new(".");
-        for line in String::from_utf8_lossy(&text)
-            .trim_start_matches('\u{feff}')
-            .lines()
-        {
+        for line in text.lines() {
             // Unlike this library, git takes braces literally. It skips a malformed line too.
             let _malformed = builder.add_line(None, &line.replace('{', "\\{").replace('}', "\\}"));
         }

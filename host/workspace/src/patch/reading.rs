@@ -68,8 +68,8 @@ impl<R: Records> Patch<'_, R> {
     }
 }
 
-fn absolute(path: &str) -> PathBuf {
-    let mut whole = PathBuf::from(WORKSPACE);
+fn absolute(place: &str, path: &str) -> PathBuf {
+    let mut whole = PathBuf::from(place);
     for part in Path::new(path).components() {
         match part {
             Component::CurDir => {}
@@ -81,18 +81,24 @@ fn absolute(path: &str) -> PathBuf {
 }
 
 /// The answer of the tool `diff`. An empty `path` stands for all files.
-pub(crate) fn for_model(records: &impl Records, step: u64, path: &str) -> Result<String> {
-    let whole = absolute(path);
-    let Ok(only) = whole.strip_prefix(WORKSPACE) else {
+pub(crate) fn for_model(
+    records: &impl Records,
+    step: u64,
+    place: &str,
+    path: &str,
+) -> Result<String> {
+    let whole = absolute(place, path);
+    let Ok(only) = whole.strip_prefix(place) else {
         return Ok(format!(
-            "[nothing was compared, because {whole:?} is not in {WORKSPACE}]"
+            "[nothing was compared, because {whole:?} is not in {place}]"
         ));
     };
     let new = State::read(records, step)?;
     let old = State::read(records, new.template)?;
+    let recorded = Path::new(WORKSPACE).join(only);
     if only.file_name().is_some()
-        && !new.tree.contains_key(&whole)
-        && !old.tree.contains_key(&whole)
+        && !new.tree.contains_key(&recorded)
+        && !old.tree.contains_key(&recorded)
     {
         return Ok(format!(
             "[nothing was compared, because there is no recorded file or folder {whole:?}]"

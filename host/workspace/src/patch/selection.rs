@@ -3,12 +3,13 @@
 use super::blob::Blob;
 use super::ignored::Ignored;
 use super::names::{is_git, listed, stands_for};
-use super::tracked::{INDEX, tracked};
+use super::tracked::Tracked;
 use crate::error::Result;
+use crate::git_index;
 use crate::history::State;
 use crate::tree::{Fate, Node, Tree, WORKSPACE};
 use manes_ledger::records::Records;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::path::Path;
 
@@ -22,6 +23,7 @@ const NAMES_BYTES: usize = 1000;
 #[derive(Default)]
 pub(super) struct Selection<'a> {
     pub(super) files: Vec<(&'a Path, Fate)>,
+    pub(super) has_long_ids: bool,
     /// The other paths by their reason.
     left_out: BTreeMap<&'static str, BTreeSet<&'a Path>>,
 }
@@ -60,6 +62,30 @@ fn has_other_permissions(old: Option<&Node>, new: Option<&Node>) -> bool {
     }
 }
 
+/// The new places of the files that the patch removes. It has to contain them, whatever git ignores.
+fn moved<'a>(
+    records: &'a impl Records,
+    [old, new]: [&'a State; 2],
+    tracked: &Tracked<'_>,
+) -> Result<HashSet<&'a Path>> {
+    let (mut removed, mut ignored) = (HashSet::new(), Ignored::new(records, old));
+    for (whole, was) in old.tree.iter().take_while(|_| !new.origins.is_empty()) {
+        if let Ok(path) = whole.strip_prefix(WORKSPACE)
+            && Fate::of(Some(was), new.tree.get(whole)) == Some(Fate::Removed)
+            && ignored
+                .root(path, false)?
+                .is_none_or(|root| tracked.contains(path, root) == Some(true))
+        {
+            removed.insert(old.origins.get(whole).unwrap_or(whole));
+        }
+    }
+    let moved = new
+        .origins
+        .iter()
+        .filter(|(_, origin)| removed.contains(origin));
+    Ok(moved.map(|(path, _)| &**path).collect())
+}
+
 /// The differences at or below `only`. If that path is itself left out of the whole patch, they are shown nevertheless.
 pub(super) fn select<'a>(
     records: &'a impl Records,
@@ -67,7 +93,12 @@ pub(super) fn select<'a>(
     only: &Path,
 ) -> Result<Selection<'a>> {
     let (mut selection, mut ignored) = (Selection::default(), Ignored::new(records, new));
-    let (mut was_ignored, tracked) = (Ignored::new(records, old), tracked(records, old)?);
+    let (mut was_ignored, was_tracked) = (Ignored::new(records, old), Tracked::read(records, old)?);
+    let (tracked, moved) = (
+        Tracked::read(records, new)?,
+        moved(records, states, &was_tracked)?,
+    );
+    selection.has_long_ids = was_tracked.has_long_ids;
     let mut paths = Vec::from_iter(old.tree.keys().chain(new.tree.keys()));
     paths.sort();
     paths.dedup();
@@ -85,7 +116,9 @@ pub(super) fn select<'a>(
         let [was_empty, is_empty] = states.map(|state| is_empty_folder(&state.tree, whole));
         let is_empty_change = (is_empty && !was_empty) || (was_empty && node.is_none());
         // Even `git status` rewrites the index.
-        if (fate.is_none() && !has_permissions && !is_empty_change) || path == INDEX {
+        if (fate.is_none() && !has_permissions && !is_empty_change)
+            || git_index::repository(path).is_some()
+        {
             continue;
         }
         let [before, after] = states.map(|state| Blob::new(records, state, path));
@@ -95,17 +128,23 @@ pub(super) fn select<'a>(
         let reserved = path
             .ancestors()
             .filter(|path| path.file_name().is_some_and(is_reserved));
+        // The reason to keep a file out of the patch, as far as the new state has one.
+        let mut hiding = || -> Result<_> {
+            let root = ignored.root(path, is_empty)?.filter(is_unasked);
+            Ok(root.filter(|root| {
+                tracked.contains(path, root) != Some(true) && !moved.contains(&**whole)
+            }))
+        };
         if let Some(root) = reserved.last().filter(is_unasked) {
             selection.leave_out(GIT, root);
         } else if (was.is_none() || fate == Some(Fate::Added))
-            && let Some(root) = ignored.root(path, is_empty)?.filter(is_unasked)
+            && let Some(root) = hiding()?
         {
             selection.leave_out(IGNORED, root);
         } else if was.is_some()
-            && tracked
-                .as_ref()
-                .map_or(node.is_none(), |tracked| !tracked.contains(path))
             && let Some(root) = was_ignored.root(path, was_empty)?.filter(is_unasked)
+            && !was_tracked.contains(path, root).unwrap_or(node.is_some())
+            && (node.is_none() || hiding()?.is_some())
         {
             selection.leave_out(UNTRACKED, root);
         } else {

@@ -1,39 +1,62 @@
-//! The files that git tracks in a state, as gitformat-index(5) lists them.
+//! The files that git tracks in a state.
 
 use super::blob::Blob;
 use crate::error::Result;
+use crate::git_index;
 use crate::history::State;
+use crate::tree::WORKSPACE;
 use manes_ledger::records::Records;
-use std::collections::HashSet;
-use std::ffi::OsStr;
-use std::os::unix::ffi::OsStrExt as _;
-use std::path::PathBuf;
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
 
-pub(super) const INDEX: &str = ".git/index";
-const INDEX_BYTES_MAX: u64 = 64 << 20;
-/// The times, the mode and the SHA-1 come before the flags of an entry.
-const FLAGS_AT: usize = 60;
-
-/// `None` without an index in one of the two usual versions.
-pub(super) fn tracked(records: &impl Records, state: &State) -> Result<Option<HashSet<PathBuf>>> {
-    let (index, mut bytes) = (Blob::new(records, state, INDEX.as_ref()), Vec::new());
-    if index.size() <= INDEX_BYTES_MAX {
-        index.read(|chunk| std::io::Write::write_all(&mut bytes, chunk))?;
-    }
-    Ok(paths(&bytes))
+pub(crate) struct Tracked<'a> {
+    /// Each repository with its files. All paths are relative to `/workspace`.
+    all: HashMap<&'a Path, HashSet<PathBuf>>,
+    /// True if the repository at the top names its objects by SHA-256.
+    pub(super) has_long_ids: bool,
 }
 
-fn paths(index: &[u8]) -> Option<HashSet<PathBuf>> {
-    let [2 | 3, rest @ ..] = index.strip_prefix(b"DIRC\0\0\0")? else {
-        return None;
-    };
-    let (count, mut rest) = rest.split_first_chunk()?;
-    let next = |_| {
-        let flags = u16::from_be_bytes(*rest.get(FLAGS_AT..)?.first_chunk()?);
-        let start = FLAGS_AT + if flags & 0x4000 == 0 { 2 } else { 4 };
-        let name = rest.get(start..)?.split(|byte| *byte == 0).next()?;
-        rest = rest.get((start + name.len() + 1).next_multiple_of(8)..)?;
-        (name.len() == usize::from(flags & 0xfff)).then(|| OsStr::from_bytes(name).into())
-    };
-    (0..u32::from_be_bytes(*count)).map(next).collect()
+impl<'a> Tracked<'a> {
+    pub(crate) fn read(records: &impl Records, state: &'a State) -> Result<Self> {
+        let (mut all, mut room) = (HashMap::<_, HashSet<_>>::new(), git_index::BYTES_MAX);
+        let mut has_long_ids = false;
+        for file in state
+            .tree
+            .keys()
+            .flat_map(|path| path.strip_prefix(WORKSPACE))
+        {
+            let Some(repository) = git_index::repository(file) else {
+                continue;
+            };
+            let (index, mut bytes) = (Blob::new(records, state, file), Vec::new());
+            let Some(left) = room.checked_sub(index.size()) else {
+                continue;
+            };
+            room = left;
+            index.read(|chunk| std::io::Write::write_all(&mut bytes, chunk))?;
+            if let Some(entries) = git_index::entries(&bytes) {
+                has_long_ids |= repository.file_name().is_none()
+                    && entries.iter().any(|entry| entry.id.len() == 32);
+                let paths = entries.iter().map(|entry| repository.join(&entry.path));
+                all.entry(repository).or_default().extend(paths);
+            }
+        }
+        Ok(Self { all, has_long_ids })
+    }
+
+    /// Whether git tracks a path at or below the `ignored` one. A repository in there does not count. `None` without any index.
+    pub(super) fn contains(&self, path: &Path, ignored: &Path) -> Option<bool> {
+        let around = ignored
+            .ancestors()
+            .skip(1)
+            .filter_map(|folder| self.all.get(folder));
+        around.map(|files| files.contains(path)).max()
+    }
+
+    pub(crate) fn files(&self) -> impl Iterator<Item = PathBuf> {
+        self.all
+            .values()
+            .flatten()
+            .map(|path| Path::new(WORKSPACE).join(path))
+    }
 }

@@ -1,5 +1,6 @@
 //! The part of the machine that bubblewrap shows to all cells of a layout. Everything in it is read-only, except for granted folders.
 
+use super::image;
 use super::plan::{self, Files, Plan, Role};
 use super::view::{self, COPY, SCRATCH};
 use crate::attended::{HOME, WORKSPACE};
@@ -27,14 +28,13 @@ const TRUSTING: &str = "AWS_CA_BUNDLE CURL_CA_BUNDLE GIT_SSL_CAINFO NODE_EXTRA_C
 
 const COMMON: &str = "--unshare-user --unshare-pid --unshare-net --unshare-ipc --unshare-uts --unshare-cgroup-try --hostname manes \
     --as-pid-1 --new-session --chdir / --cap-drop ALL --dev /dev --proc /proc";
-/// The runner gives up these capabilities before it starts the command. Commands such as `tar` and servers such as nginx would
-/// expect the privileges of root if they had its id.
-const OF_CELL: &str = "--uid 1000 --gid 1000 --cap-add CAP_SYS_ADMIN --cap-add CAP_NET_ADMIN --cap-add CAP_NET_BIND_SERVICE --remount-ro /proc";
-const OF_ATTENDED: &str = "--uid 1000 --gid 1000 --cap-add CAP_SYS_ADMIN --cap-add CAP_NET_ADMIN --cap-add CAP_NET_BIND_SERVICE \
+/// The runner gives up these capabilities before it starts the command.
+const OF_CELL: &str = "--cap-add CAP_SYS_ADMIN --cap-add CAP_NET_ADMIN --cap-add CAP_NET_BIND_SERVICE --remount-ro /proc";
+const OF_ATTENDED: &str = "--cap-add CAP_SYS_ADMIN --cap-add CAP_NET_ADMIN --cap-add CAP_NET_BIND_SERVICE \
     --cap-add CAP_DAC_OVERRIDE --remount-ro /proc";
 /// Linux lets a nested cell mount its own `/proc` only if its namespace contains a complete one. That one is covered, and it is
 /// read-only, which then binds the new mount too.
-const OF_PARENT: &str = "--uid 1000 --gid 1000 --ro-bind /proc/sys /proc/sys --ro-bind /proc /run/manes/covered/proc \
+const OF_PARENT: &str = "--ro-bind /proc/sys /proc/sys --ro-bind /proc /run/manes/covered/proc \
     --tmpfs /run/manes/covered --remount-ro /run/manes/covered";
 
 pub(super) struct Bubblewrap {
@@ -71,13 +71,29 @@ impl Bubblewrap {
         let mut mount = |option: &str, from: &Path, to: &Path| {
             mounts.extend([option.into(), from.into(), to.into()])
         };
-        let copy = Path::new(layout.attended_bytes.map_or(COPY, |_| WORKSPACE));
+        let copy = match &layout.attended {
+            Some(own) if own.image.is_none() => &own.place,
+            Some(_) => Path::new(WORKSPACE),
+            None => Path::new(COPY),
+        };
         let mut files = Files {
             template: TEMPLATE.into(),
             copy: copy.into(),
-            binds: Vec::new(),
-            links: Vec::new(),
+            ..Files::default()
         };
+        let mut certificates = CERTIFICATES;
+        if let Some(own) = &layout.attended {
+            let layered =
+                view::in_copy(layout, copy).filter(|(from, _)| own.layered.contains(from));
+            files.layered.extend(layered.map(|(_, to)| to));
+            if let Some(folder) = &own.image {
+                mount("--ro-bind", folder, image::LOWER.as_ref());
+                // Any folder will do as the place for a mount.
+                mount("--ro-bind", &layout.template, image::ROOT.as_ref());
+                files.carried = Some(carried(layout, &own.place));
+                certificates = image::CERTIFICATES;
+            }
+        }
         mount("--ro-bind", &layout.code, CODE.as_ref());
         mount("--ro-bind", &layout.template, &files.template);
         for (path, is_writable) in shown.mounts() {
@@ -109,7 +125,7 @@ impl Bubblewrap {
         plan.ports.extend(network.ports());
         let fixed = TRUSTING
             .split(' ')
-            .map(|name| (name, CERTIFICATES))
+            .map(|name| (name, certificates))
             .chain([("HOME", HOME)]);
         plan.variables
             .extend(fixed.map(|(name, value)| (name.to_owned(), value.to_owned())));
@@ -136,8 +152,11 @@ impl Bubblewrap {
             Role::Attended => (OF_ATTENDED, "--dir"),
             _ => (OF_CELL, "--dir"),
         };
+        // Commands such as `tar` and servers such as nginx expect the privileges of root if they have its id.
+        let user = self.plan.files.carried.as_ref().map_or("1000", |_| "0");
         let mut command = os::helper_command(&self.program);
         command
+            .args(["--uid", user, "--gid", user])
             .args(COMMON.split(' ').chain(options.split(' ')))
             .args(
                 view::fresh(&self.plan.files.copy)
@@ -171,6 +190,27 @@ impl Bubblewrap {
         }
         Ok(file)
     }
+}
+
+/// What a cell on an image keeps, each with its place there.
+fn carried(layout: &Layout, place: &Path) -> Vec<(PathBuf, PathBuf)> {
+    let own = ["/proc", "/dev", "/tmp", HOME, "/sys/devices/system/cpu"].map(PathBuf::from);
+    let granted = layout
+        .granted
+        .iter()
+        .map(|grant| PathBuf::from(grant.host()));
+    let same = own
+        .into_iter()
+        .chain(granted)
+        .filter(|path| path.exists() || path == HOME);
+    let moved = [
+        (WORKSPACE.into(), place.into()),
+        (CERTIFICATES.into(), image::CERTIFICATES.into()),
+    ];
+    moved
+        .into_iter()
+        .chain(same.map(|path| (path.clone(), path)))
+        .collect()
 }
 
 fn replaced_files(layout: &Layout) -> [(&'static str, String); 7] {

@@ -27,7 +27,7 @@ pub(super) fn serve(
     layout: &Layout,
     arrived: &mpsc::Sender<Arrival>,
 ) -> io::Result<JoinSet<io::Result<()>>> {
-    let passage = match layout.attended_bytes {
+    let passage = match layout.attended {
         _ if layout.is_sealed => Passage::Sealed,
         Some(_) => Passage::WithPermit,
         None => Passage::Open,

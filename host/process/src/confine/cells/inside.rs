@@ -1,12 +1,13 @@
 //! The first process of an attended cell controls the others through the cell's own `/proc`.
 
 use super::usage::Meter;
-use super::{kernel, view};
+use super::{kernel, segments};
 use crate::attended::Inside;
 use rustix::process::{Pid, PidfdFlags, Signal, WaitOptions, kill_process, pidfd_open, wait};
+use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, ExitStatus};
 use std::thread::sleep;
@@ -15,21 +16,72 @@ use std::time::Duration;
 /// The number of times that a pause waits a millisecond, for one process and for all of them.
 const WAITS_MAX: (u32, u32) = (20, 5000);
 
+/// The number of times that the processes of a command are killed, a millisecond apart. One with much memory takes a while to end.
+const KILLS_MAX: u32 = 3000;
+
 pub(super) struct Processes {
     meter: Meter,
+    /// The files of the cell.
+    scratch: OwnedFd,
+    /// What its commands keep.
+    capabilities: u32,
     command: Option<Pid>,
+    /// The processes that earlier commands have left, and their sessions.
+    earlier: Vec<i32>,
     /// The processes that the host has stopped, parents first. So no shell sees its job stop.
     paused: Vec<Pid>,
 }
 
 impl Processes {
-    pub(super) const fn new(meter: Meter) -> Self {
+    pub(super) const fn new(meter: Meter, scratch: OwnedFd, capabilities: u32) -> Self {
         Self {
             meter,
+            scratch,
+            capabilities,
             command: None,
+            earlier: Vec::new(),
             paused: Vec::new(),
         }
     }
+
+    /// All processes except those of earlier commands, and what these have started since.
+    fn of_command(&self) -> Vec<Pid> {
+        let all = family();
+        let is_earlier = |id: &i32| {
+            let line = std::iter::successors(Some(*id), |id| Some(all.get(id)?.0)).take(all.len());
+            let mut marks =
+                line.flat_map(|id| [Some(id), all.get(&id).map(|(_, session)| *session)]);
+            marks.any(|mark| mark.is_some_and(|mark| self.earlier.contains(&mark)))
+        };
+        all.keys()
+            .copied()
+            .filter(|id| !is_earlier(id))
+            .filter_map(Pid::from_raw)
+            .collect()
+    }
+
+    fn signal_command(&self, signal: Signal) -> bool {
+        let own = self.of_command();
+        for id in &own {
+            let _may_have_ended = kill_process(*id, signal);
+        }
+        !own.is_empty()
+    }
+}
+
+/// The parent and the session of each other process.
+fn family() -> HashMap<i32, (i32, i32)> {
+    let read = |id: Pid| {
+        let stat = fs::read(format!("/proc/{id}/stat")).ok()?;
+        let stat = String::from_utf8_lossy(&stat);
+        let mut fields = stat
+            .rsplit_once(") ")?
+            .1
+            .split(' ')
+            .map(|field| field.parse().ok());
+        Some((id.as_raw_pid(), (fields.nth(1)??, fields.nth(1)??)))
+    };
+    others().filter_map(read).collect()
 }
 
 fn ids_in(folder: &str) -> impl Iterator<Item = Pid> + use<> {
@@ -55,11 +107,17 @@ fn can_run(process: &Pid) -> bool {
 
 impl Inside for Processes {
     fn folder(&self, path: &str) -> io::Result<OwnedFd> {
-        Ok(File::open(format!("{}{path}", view::SCRATCH))?.into())
+        let folder = format!("/proc/self/fd/{}{path}", self.scratch.as_raw_fd());
+        fs::create_dir_all(&folder)?;
+        Ok(File::open(folder)?.into())
     }
 
     fn start(&mut self, mut command: Command) -> io::Result<OwnedFd> {
-        kernel::demote(&mut command);
+        self.earlier = family()
+            .into_iter()
+            .flat_map(|(id, (_, session))| [id, session])
+            .collect();
+        kernel::demote(&mut command, self.capabilities);
         let id = *self.command.insert(Pid::from_child(&command.spawn()?));
         Ok(pidfd_open(id, PidfdFlags::empty())?)
     }
@@ -74,9 +132,19 @@ impl Inside for Processes {
         others().count()
     }
 
-    fn memory_bytes(&mut self) -> u64 {
-        self.meter.measure();
-        self.meter.bytes_of_commands()
+    fn exceeds(&mut self, memory_bytes: u64) -> bool {
+        let mut measure = || {
+            self.meter.measure();
+            self.meter.bytes_of_commands()
+        };
+        let (own, shared) = (measure(), segments::bytes());
+        if shared == 0 || own + shared <= memory_bytes {
+            return own > memory_bytes;
+        }
+        let counted_twice = others().map(segments::bytes_in).sum::<u64>();
+        // A process may have ended meanwhile, or may be ending.
+        sleep(Duration::from_millis(5));
+        own.min(measure()) + shared.saturating_sub(counted_twice) > memory_bytes
     }
 
     fn pause(&mut self) {
@@ -109,9 +177,28 @@ impl Inside for Processes {
         }
     }
 
+    fn terminate_command(&mut self) {
+        self.signal_command(Signal::TERM);
+        self.signal_command(Signal::CONT);
+    }
+
+    fn has_command(&self) -> bool {
+        !self.of_command().is_empty()
+    }
+
+    fn end_command(&mut self) -> bool {
+        (0..KILLS_MAX).any(|_| {
+            self.reap();
+            let was_left = self.signal_command(Signal::KILL);
+            sleep(Duration::from_millis(was_left.into()));
+            !was_left
+        })
+    }
+
     fn end_all(&mut self) {
         kernel::end_others();
         while wait(WaitOptions::empty()).is_ok() {}
+        segments::remove();
         self.paused.clear();
     }
 

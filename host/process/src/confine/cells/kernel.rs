@@ -46,8 +46,22 @@ pub(super) fn mount(
     })
 }
 
+/// Takes a mount out of sight. Its open descriptors, and its other mounts, keep working.
+pub(super) fn detach(path: &str) -> io::Result<()> {
+    let path = CString::new(path)?;
+    // SAFETY: The pointer leads to a terminated string that outlives the call.
+    checked(unsafe { libc::umount2(path.as_ptr(), libc::MNT_DETACH) })
+}
+
+pub(super) fn remove_segment(id: i32) {
+    // SAFETY: This operation ignores the pointer.
+    unsafe { libc::shmctl(id, libc::IPC_RMID, std::ptr::null_mut()) };
+}
+
 /// `CAP_DAC_OVERRIDE` as a set of capabilities.
 pub(super) const IGNORE_MODES: u32 = 1 << 1;
+/// What root keeps on an image: also `CAP_NET_BIND_SERVICE`. Both count only for the cell's own user and network.
+pub(super) const OF_ROOT: u32 = IGNORE_MODES | 1 << 10;
 
 /// Gives up all capabilities of this thread but `kept`. Bubblewrap and Landlock set `no_new_privs`, so no later program regains one.
 pub(super) fn drop_capabilities(kept: u32) -> io::Result<()> {
@@ -96,12 +110,12 @@ pub(super) fn own_mounts_and_network() -> io::Result<()> {
     checked(unsafe { libc::unshare(libc::CLONE_NEWNS | libc::CLONE_NEWNET) })
 }
 
-/// Lets a command run in a session of its own, without capabilities, and at a lower priority than the process that watches it.
-pub(super) fn demote(command: &mut Command) {
-    let demote = || {
+/// Lets a command run in a session of its own, with only the `kept` capabilities, and at a lower priority than the process that watches it.
+pub(super) fn demote(command: &mut Command, kept: u32) {
+    let demote = move || {
         setsid()?;
         let _may_be_lower = setpriority_process(None, 10);
-        drop_capabilities(0)
+        drop_capabilities(kept)
     };
     // SAFETY: The closure makes only system calls, and allocates nothing.
     unsafe { command.pre_exec(demote) };

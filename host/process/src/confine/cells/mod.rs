@@ -5,12 +5,14 @@
 
 mod bubblewrap;
 mod gateway;
+mod image;
 mod inside;
 mod kernel;
 mod network;
 mod parent;
 mod plan;
 mod runner;
+mod segments;
 mod usage;
 mod view;
 
@@ -100,7 +102,7 @@ impl Cells {
     /// This machine cannot confine cells, or an address is invalid.
     pub fn new(layout: Layout) -> Result<Self, String> {
         let network = PrivateNetwork::new(&layout.connect)?;
-        if let (Method::Landlock(why), Some(_)) = (method()?, layout.attended_bytes) {
+        if let (Method::Landlock(why), Some(_)) = (method()?, &layout.attended) {
             return Err(format!("{why}; {BUBBLEWRAP_CURE}"));
         }
         let bubblewrap =
@@ -136,7 +138,8 @@ impl Cells {
         }
         let role = self
             .layout
-            .attended_bytes
+            .attended
+            .as_ref()
             .map_or(Role::Whole, |_| Role::Attended);
         let spawn = |ends: Ends| Ok(ends.attach(bubblewrap.command(role)?)?.spawn()?);
         self.launch(bubblewrap.plan(role), spawn).await
@@ -158,6 +161,7 @@ impl Cells {
             copy,
             binds: Vec::new(),
             links,
+            ..Files::default()
         };
         let confinement = Confinement::of_cell(layout, folder.0.path())?.reading(&runner);
         let spawn = |ends: Ends| {

@@ -45,13 +45,17 @@ pub(super) struct Plan {
 }
 
 /// The files that belong to one cell.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Files {
     pub(super) template: PathBuf,
     pub(super) copy: PathBuf,
     /// Pairs of an existing path and the place at which it also appears, as a mount or as a symbolic link.
     pub(super) binds: Vec<(PathBuf, PathBuf)>,
     pub(super) links: Vec<(PathBuf, PathBuf)>,
+    /// The places among `binds` that get a writable layer.
+    pub(super) layered: Vec<PathBuf>,
+    /// For a cell on an image, the paths that it takes along, each with its place there.
+    pub(super) carried: Option<Vec<(PathBuf, PathBuf)>>,
 }
 
 impl Plan {
@@ -67,7 +71,10 @@ impl Plan {
             files,
             ports: layout.ports.clone(),
             memory_bytes: layout.memory_bytes,
-            files_bytes: layout.attended_bytes.unwrap_or(layout.memory_bytes),
+            files_bytes: layout
+                .attended
+                .as_ref()
+                .map_or(layout.memory_bytes, |own| own.files_bytes),
         }
     }
 

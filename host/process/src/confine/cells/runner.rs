@@ -4,7 +4,7 @@ use super::bubblewrap::EXECUTABLE;
 use super::inside::Processes;
 use super::plan::{self, Plan, Role};
 use super::usage::Meter;
-use super::{kernel, network, view};
+use super::{image, kernel, network, view};
 use crate::attended::Attendant;
 use crate::cell::RUNNER;
 use crate::confine::{Failure, filter};
@@ -20,7 +20,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, ExitCode, ExitStatus, Stdio};
 
 /// The host measures the memory that a cell really uses. The kernel stops a process that grows faster than that, but it also
-/// counts stacks and buffers that are only reserved.
+/// counts stacks and buffers that are only reserved. A sanitizer reserves terabytes, so an attendant measures often instead.
 const RESERVED_BYTES: u64 = 4 << 30;
 const THREADS_MAX: u64 = 4096;
 
@@ -45,7 +45,6 @@ fn run(attendant: Attendant) -> Result<(), Failure> {
     io::stdin().read_line(&mut line)?;
     let plan: Plan = serde_json::from_str(&line)?;
     let mut handed = Vec::new();
-    let is_attended = plan.role == Role::Attended;
     if matches!(plan.role, Role::Whole | Role::Attended) {
         kernel::own_mounts_and_network()?;
     }
@@ -58,20 +57,11 @@ fn run(attendant: Attendant) -> Result<(), Failure> {
         Role::Alone => view::fill(&plan.files)?,
         Role::Parent => {}
     }
-    kernel::drop_capabilities(if is_attended { kernel::IGNORE_MODES } else { 0 })?;
-    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
-    if is_attended {
-        restrict(&plan)?;
-        seccompiler::apply_filter(&filter::without_mounts()?)?;
-        let meter = Meter::new(plan.role, &mut handed.iter().flat_map(OwnedFd::try_clone))?;
-        answer(handed)?;
-        std::thread::Builder::new().spawn(|| exit_with_host())?;
-        return Ok(attendant(
-            socket.into(),
-            plan.variables,
-            &mut Processes::new(meter),
-        )?);
+    if plan.role == Role::Attended {
+        return attend(attendant, plan, socket, handed);
     }
+    kernel::drop_capabilities(0)?;
+    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     if plan.role == Role::Forked {
         drop(socket);
         kernel::ignore_children();
@@ -97,6 +87,32 @@ fn run(attendant: Attendant) -> Result<(), Failure> {
             _orphan => {}
         }
     }
+}
+
+fn attend(
+    attendant: Attendant,
+    plan: Plan,
+    socket: OwnedFd,
+    handed: Vec<OwnedFd>,
+) -> Result<(), Failure> {
+    let scratch = place(view::SCRATCH)?;
+    let mut of_commands = 0;
+    match &plan.files.carried {
+        Some(carried) => {
+            image::enter(carried)?;
+            seccompiler::apply_filter(&filter::with_one_user()?)?;
+            of_commands = kernel::OF_ROOT;
+        }
+        None => kernel::detach(view::SCRATCH)?,
+    }
+    kernel::drop_capabilities(kernel::IGNORE_MODES | of_commands)?;
+    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    restrict(&plan)?;
+    let meter = Meter::new(plan.role, &mut handed.iter().flat_map(OwnedFd::try_clone))?;
+    answer(handed)?;
+    std::thread::Builder::new().spawn(|| exit_with_host())?;
+    let mut processes = Processes::new(meter, scratch, of_commands);
+    Ok(attendant(socket.into(), plan.variables, &mut processes)?)
 }
 
 fn place(path: &str) -> io::Result<OwnedFd> {
@@ -152,10 +168,14 @@ fn start(plan: &Plan, socket: OwnedFd) -> Result<Pid, Failure> {
 
 /// Restricts this process, and thereby all that it starts.
 fn restrict(plan: &Plan) -> Result<(), Failure> {
-    lower(Resource::Data, plan.memory_bytes + RESERVED_BYTES)?;
     lower(Resource::Core, 0)?;
-    if plan.role != Role::Alone {
-        seccompiler::apply_filter(&filter::in_namespaces()?)?;
+    if plan.role != Role::Attended {
+        lower(Resource::Data, plan.memory_bytes + RESERVED_BYTES)?;
+    }
+    match plan.role {
+        Role::Alone => {}
+        Role::Attended => seccompiler::apply_filter(&filter::attended()?)?,
+        _ => seccompiler::apply_filter(&filter::in_namespaces()?)?,
     }
     // The cells of a parent would share this number, and without a namespace, all processes of the user would.
     if matches!(plan.role, Role::Whole | Role::Attended) {

@@ -2,7 +2,7 @@
 
 use super::kernel;
 use super::plan::{Files, Plan, Role};
-use crate::attended::HOME;
+use crate::attended::{HOME, WORKSPACE};
 use crate::cell::Layout;
 use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY, MS_REC, MS_STRICTATIME};
 use std::fs::{self, File};
@@ -73,8 +73,11 @@ pub(super) fn mount(plan: &Plan) -> io::Result<()> {
         options += &format!(",nr_inodes={}", plan.files_bytes / INODE_BYTES);
     }
     kernel::mount("tmpfs", SCRATCH, flags, &options)?;
-    for path in fresh(&plan.files.copy) {
-        let folder = format!("{SCRATCH}{}", path.display());
+    for (name, path) in fresh(WORKSPACE.as_ref())
+        .into_iter()
+        .zip(fresh(&plan.files.copy))
+    {
+        let folder = format!("{SCRATCH}{}", name.display());
         fs::create_dir_all(&folder)?;
         kernel::mount(&folder, path, MS_BIND, "")?;
     }
@@ -88,15 +91,25 @@ pub(super) fn mount(plan: &Plan) -> io::Result<()> {
         }
     }
     set_times(&plan.files.copy)?;
-    for (from, to) in binds {
-        kernel::mount(
-            &format!("/proc/self/fd/{}", from.as_raw_fd()),
-            to,
-            MS_BIND | MS_REC,
-            "",
-        )?;
+    for (number, (from, to)) in binds.into_iter().enumerate() {
+        let from = format!("/proc/self/fd/{}", from.as_raw_fd());
+        if !plan.files.layered.contains(to) || layer(&number.to_string(), &from, to).is_err() {
+            kernel::mount(&from, to, MS_BIND | MS_REC, "")?;
+        }
     }
     Ok(())
+}
+
+/// Shows the folder `lower` at `place`, and keeps all changes of it among the files of the cell.
+pub(super) fn layer(name: &str, lower: &str, place: &Path) -> io::Result<()> {
+    let [upper, work] = ["upper", "work"].map(|part| format!("{SCRATCH}/layers/{name}/{part}"));
+    [&upper, &work]
+        .into_iter()
+        .try_for_each(fs::create_dir_all)?;
+    // Without such attributes the mount succeeds, but a removed folder cannot be created again.
+    rustix::fs::setxattr(&work, "user.manes", &[], rustix::fs::XattrFlags::empty())?;
+    let options = format!("lowerdir={lower},upperdir={upper},workdir={work},userxattr");
+    kernel::mount("overlay", place, MS_NOSUID | MS_NODEV, &options)
 }
 
 /// Copies the template, and creates the links.
@@ -109,7 +122,7 @@ pub(super) fn fill(files: &Files) -> io::Result<()> {
     Ok(())
 }
 
-fn create_parent(path: &Path) -> io::Result<()> {
+pub(super) fn create_parent(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)
 }
 
