@@ -14,6 +14,9 @@ pub struct PatchQuery {
     /// Only the changes of the call with this `record`. If absent, all changes from the template to the end of the flow.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub record: Option<u64>,
+    /// Returns the patch for `git apply`, with binary files, instead of that for reading. One of more than 64 MiB is refused.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub whole: bool,
 }
 
 /// The changes in a workspace.
@@ -24,7 +27,7 @@ pub struct PatchView {
     pub flow: FlowId,
     /// The name of the workspace.
     pub name: String,
-    /// The patch in the format of git. The route returns it for reading: it only names binary files, and ends after 1 MiB.
+    /// The patch in the format of git. Without `whole`, the route returns it for reading: it only names binary files, and ends after 1 MiB.
     pub patch: String,
     /// The files and links in the patch.
     pub files: Vec<ChangedFile>,
@@ -35,7 +38,7 @@ pub struct PatchView {
 /// A file or a link in a patch.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ChangedFile {
-    /// Its path below `/workspace`. Bytes that are not UTF-8 appear as U+FFFD.
+    /// Its path in the workspace. Bytes that are not UTF-8 appear as U+FFFD.
     pub path: String,
     /// `added`, `changed` or `removed`.
     pub change: String,

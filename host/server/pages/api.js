@@ -414,3 +414,10 @@ async function start() {
 export const started = start();
 // The page shows this error when it is ready.
 started.catch(() => {});
+
+/** Lets the browser save a text as a file. @param {string} name @param {string} text @param {string} type */
+export function download(name, text, type) {
+  const href = URL.createObjectURL(new Blob([text], { type }));
+  Object.assign(document.createElement('a'), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}

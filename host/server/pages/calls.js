@@ -48,7 +48,7 @@ export function callSummary(call) {
   }
   if (call.said) return { asked: '', answered: brief(call.said.text || call.said.tools.join('  '), 70) };
   const ran = commandOf(call);
-  if (ran) return { asked: brief(ran.command, 30), answered: ran.end };
+  if (ran) return { asked: brief(ran.command, 30), answered: ran.end, hasFailed: ran.exit_code !== 0 };
   const shown = (isTool(call) ? args.slice(1) : args ?? []).filter((arg) => isTelling(arg) && !arg['@']);
   const answered = status === 'open' ? 'running…' : isTelling(result) ? brief((isTool(call) && result.text) || result, 70) : '';
   return { asked: shown.map((arg) => brief(arg, 44)).join('  '), answered };

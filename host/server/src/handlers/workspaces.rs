@@ -12,10 +12,11 @@ use manes_ledger::records::Records;
 use manes_runtime::query;
 use manes_workspace::WorkspaceError;
 use manes_workspace::history::{CallId, FlowHistory, State};
-use manes_workspace::patch::Patch;
+use manes_workspace::patch::{Form, Patch};
 use manes_workspace::tree::Fate;
 
 const PATCH_BYTES_MAX: usize = 1 << 20;
+const WHOLE_MIB_MAX: usize = 64;
 
 impl From<WorkspaceError> for RouteError {
     fn from(error: WorkspaceError) -> Self {
@@ -163,11 +164,33 @@ fn find_call(
     })
 }
 
+fn for_git(patch: &Patch<'_, impl Records>) -> Result<String, WorkspaceError> {
+    let mut room = vec![0; WHOLE_MIB_MAX << 20];
+    let mut free = room.as_mut_slice();
+    let written = patch
+        .files
+        .iter()
+        .try_for_each(|(path, _)| patch.write(path, Form::Utf8, &mut free));
+    if free.is_empty() {
+        return Err(WorkspaceError::Unusable(format!(
+            "the patch is larger than {WHOLE_MIB_MAX} MiB; get it with `manes workspace diff`"
+        )));
+    }
+    written?;
+    let left = free.len();
+    room.truncate(room.len() - left);
+    Ok(String::from_utf8(room).map_err(std::io::Error::other)?)
+}
+
 pub(crate) async fn patch(
     extract::State(state): extract::State<LedgerState>,
     client: Principal,
     Path(id): Path<String>,
-    Query(PatchQuery { name, record }): Query<PatchQuery>,
+    Query(PatchQuery {
+        name,
+        record,
+        whole,
+    }): Query<PatchQuery>,
 ) -> Result<Json<PatchView>, RouteError> {
     let ledger = state.ledger.clone();
     let read = move || -> Result<_, RouteError> {
@@ -182,7 +205,10 @@ pub(crate) async fn patch(
         let new = State::read(&ledger, steps.map_or(workspace.end, |[_, after]| after))?;
         let old = State::read(&ledger, steps.map_or(new.template, |[before, _]| before))?;
         let patch = Patch::new(&ledger, &old, &new)?;
-        let (text, left_out) = patch.for_reading(PATCH_BYTES_MAX)?;
+        let (text, left_out) = match whole {
+            true => (for_git(&patch)?, patch.left_out.clone()),
+            false => patch.for_reading(PATCH_BYTES_MAX)?,
+        };
         Ok(Json(workspace.view(&patch, text, left_out)))
     };
     state.proofs.run(read).await?

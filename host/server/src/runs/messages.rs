@@ -93,8 +93,10 @@ fn file(part: &Json) -> Option<Picture> {
     };
     let is_type = media_type.len() < 128 && media_type.contains('/');
     // The caller refuses a larger file, without the time for decoding it.
-    let is_valid =
-        data.len() > FILES_BYTES_MAX || (!data.is_empty() && STANDARD.decode(data).is_ok());
+    let is_valid = match data.len() {
+        0 => !media_type.starts_with("image/"),
+        length => length > FILES_BYTES_MAX || STANDARD.decode(data).is_ok(),
+    };
     let name = first_text(part, &NAME).unwrap_or_default();
     (is_type && is_valid).then(|| Picture::new(media_type, data).with_name(name))
 }
