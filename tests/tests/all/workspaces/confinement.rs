@@ -96,6 +96,10 @@ fn a_section_that_cannot_be_confined_is_refused() {
         ("connect = ['nowhere']", "`connect`"),
         ("env = { A = 'secret:a' }", "cannot be a secret"),
         ("skip = ['./.env']", "matches nothing"),
+        ("at = 'app/'", "plain absolute path"),
+        ("at = '/usr'", "needs /usr/bin"),
+        ("image = '.'", "would give access to"),
+        ("image = 'checkout'", "with /bin/bash"),
         ("limits.disk_mib = 0", "disk_mib must be"),
     ] {
         coder.edit_manifest(std::mem::replace(&mut last, line), line);
@@ -142,4 +146,27 @@ fn a_file_with_credentials_is_copied_only_on_request() {
     ));
     coder.edit_manifest("[]", "['!.env']");
     assert_eq!(coder.sh("", "cat .env"), "canary42");
+}
+
+#[test]
+fn installed_packages_get_a_private_layer() {
+    let Some(coder) = Coder::new("read = ['checkout/node_modules']") else {
+        return;
+    };
+    coder.write("checkout/node_modules/.bin/tool", "as it was");
+    let coder = coder.without_root();
+    coder.expect(
+        "--thread t",
+        &[
+            (
+                json!("cd ${PATH%%:*}; echo changed | tee tool > ../.cache; echo $PWD $(cat tool)"),
+                "/workspace/node_modules/.bin changed",
+            ),
+            (json!(["diff", {}]), "Nothing has changed"),
+        ],
+    );
+    assert_eq!(
+        coder.sh("--thread t", "cat tool; echo; ls -A .."),
+        "as it was\n.bin"
+    );
 }

@@ -1,10 +1,11 @@
 //! A limit ends a command, the model reads why, and the turn goes on.
 
 use super::Coder;
+use crate::cli::cmd::until;
 use serde_json::json;
 
 #[test]
-fn each_limit_ends_all_processes_and_keeps_the_files() {
+fn each_other_limit_ends_all_processes_and_keeps_the_files() {
     let Some(coder) = Coder::new("limits = { output_mib = 1, memory_mib = 100, processes = 20 }")
     else {
         return;
@@ -14,11 +15,8 @@ fn each_limit_ends_all_processes_and_keeps_the_files() {
             "set -- /proc/[0-9]*; echo $# processes after {number}; cat kept"
         ))
     };
-    let timed = json!(["run", { "command": "sleep 99", "timeout_s": 1 }]);
     coder.expect("", &[
         (json!("setsid sleep 99 &"), "[exit code 0]"),
-        (timed, "[stopped: the command took longer than 1 s"),
-        (left(1), "2 processes"),
         (json!("echo output > kept; yes"), "printed more than 1 MiB"),
         (left(2), "2 processes after 2\noutput"),
         (json!("for _ in 1 2 3; do python3 -c 'import time; x = b\"x\" * 40_000_000; time.sleep(99)' & done; wait"), "more than 100 MiB of memory"),
@@ -83,5 +81,85 @@ fn a_further_sandbox_replaces_an_idle_one_and_its_model_learns_that() {
             json!("kill -0 $(<id)"),
             "without earlier background processes and skipped files]\n[exit code 1]",
         )],
+    );
+}
+
+#[test]
+fn a_time_out_asks_first_and_spares_earlier_processes() {
+    let Some(coder) = Coder::new("") else { return };
+    let timed = |command| json!(["run", { "command": command, "timeout_s": 2 }]);
+    let server =
+        "(until [ -e go ]; do sleep 0.1; done; setsid sleep 77; touch ended) & setsid sleep 88 &";
+    let stubborn =
+        "touch go; (trap '' TERM; setsid sleep 99 &); trap 'echo tidy; exit' TERM; sleep 99 & wait";
+    coder.expect("", &[
+        (json!(server), "[exit code 0]"),
+        (timed(stubborn), "tidy\n[stopped: the command took longer than 2 s; its processes were ended"),
+        (json!("cat /proc/*/cmdline | tr '\\0' ' ' | grep -Eo 'sleep [0-9]{2}' | sort | xargs; ls"), "sleep 77 sleep 88\na.txt\ngo\n"),
+    ]);
+}
+
+#[test]
+fn shared_memory_counts_once_and_reserved_addresses_do_not() {
+    let Some(coder) = Coder::new("limits.memory_mib = 100") else {
+        return;
+    };
+    coder.write(
+        "checkout/share.py",
+        "
+import ctypes, sys, time
+c = ctypes.CDLL(None)
+c.shmat.restype = ctypes.c_void_p
+start = c.shmat(c.shmget(0, 60 << 20, 0o1600), None, 0)
+ctypes.memset(start, 1, 60 << 20)
+time.sleep(0.3)
+",
+    );
+    coder.write(
+        "checkout/leak.c",
+        "void *malloc(unsigned long);\nint main(void) { for (int i = 0; i < 9; i++) malloc(7); }",
+    );
+    coder.expect(
+        "",
+        &[
+            (json!("python3 share.py"), "[exit code 0]"),
+            (json!("python3 share.py"), "more than 100 MiB of memory"),
+            (json!("python3 share.py"), "[exit code 0]"),
+            (
+                json!("echo kept > kept; python3 share.py"),
+                "more than 100 MiB of memory",
+            ),
+            (
+                json!("cc -fsanitize=address leak.c && ./a.out"),
+                "detected memory leaks",
+            ),
+        ],
+    );
+}
+
+#[test]
+fn turns_wait_for_a_sandbox_until_a_workflow_ends_or_asks_people() {
+    let steps = "skip = ['cache']\nconcurrency = 1\n[people.leads]\n[workflow.fix]\nsteps = [{ do = 'coder' },
+        { name = 'check', do = 'repo/run', input = { command = 'test -e cache' }, until = 'exit_code = 0', times = 1 },
+        { do = 'people/leads' }]";
+    let Some(coder) = Coder::new(steps) else {
+        return;
+    };
+    let _up = coder.up();
+    let plan = coder.plan(json!(["touch cache; sleep 0.3", "sleep 0.3"]));
+    for (topic, thread) in [("coder", "a"), ("fix", "b"), ("fix", "c")] {
+        coder
+            .manes(&format!("emit {topic} {plan} --thread {thread}"))
+            .ok();
+    }
+    until("the questions after both checks", || {
+        coder.manes("answer").json().get(1).map(drop)
+    });
+    assert!(
+        coder
+            .model
+            .requests()
+            .iter()
+            .all(|request| !request.text.contains("restored"))
     );
 }

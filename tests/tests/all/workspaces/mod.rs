@@ -7,10 +7,12 @@ mod confinement;
 mod erasing;
 mod example;
 mod history;
+mod images;
 mod limits;
 mod recovery;
 mod results;
 mod rules;
+mod source;
 mod work;
 
 use crate::cli::cmd::{Cmd, binary, until};

@@ -30,7 +30,7 @@ const LISTING: &str = r"{ find . -printf '%p %y %l\n'; find . -type f -perm -100
 
 /// Runs a script beside the manifest, with `manes` as `$M`.
 #[track_caller]
-fn outside(coder: &Coder, script: &str) -> String {
+pub(super) fn outside(coder: &Coder, script: &str) -> String {
     let desk = &coder.desk;
     let shell = Cmd::program("bash")
         .args(["-eo", "pipefail", "-c", script])
@@ -48,7 +48,7 @@ fn outside(coder: &Coder, script: &str) -> String {
 }
 
 #[track_caller]
-fn has(text: &str, parts: &[&str]) {
+pub(super) fn has(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "{part:?} is not in:\n{text:.4000}");
     }
@@ -224,7 +224,7 @@ fn commands_and_changes_are_shown_as_text() {
         "",
         json!([
             "echo two >> a.txt; seq 30",
-            r"printf '<img src=x>\e[2J\n' | tee b; exit 3"
+            r"printf '<img src=x>\e[2J\n' | tee b; printf '\0' > c; exit 3"
         ]),
     );
     let shown = coder.manes(&format!("flow {flow}")).ok().stdout;
@@ -257,12 +257,25 @@ fn commands_and_changes_are_shown_as_text() {
     };
     browser.until("document.querySelector('.calls .write')");
     browser.js("[...document.querySelectorAll('.calls button')].findLast(call => call.querySelector('.fn').textContent === 'repo/run').click()");
+    assert_eq!(browser.text(".calls .arg .bad"), "exit code 3");
     browser.click("Show the patch of this call");
     browser.click("Patch");
     browser.until("document.querySelectorAll('manes-patch pre').length === 2");
     has(&browser.text(".moment"), &["exit code 3", "added b"]);
     assert_eq!(browser.text(".moment .added"), "+<img src=x>⟨U+001B⟩[2J");
     has(&browser.text("#lower"), &["+two", "+<img"]);
+    assert_eq!(browser.text(".moment .output"), "<img src=x>");
+    has(
+        &browser.text("#lower .files"),
+        &["changed a.txt", "added c"],
+    );
+    browser.js("URL.createObjectURL = (file) => { file.text().then((text) => { window.saved = text; }); return '#'; }; HTMLAnchorElement.prototype.click = () => {}; 0");
+    browser.click("Download the patch");
+    browser.until("window.saved");
+    assert_eq!(
+        browser.js("window.saved"),
+        coder.manes(&format!("workspace diff {flow}")).ok().stdout
+    );
     dashboard::check_console(&mut browser);
     dashboard::check_accessibility(&mut browser, "patches");
 }
@@ -303,6 +316,8 @@ fn attachments_of_any_type_arrive_without_using_up_a_budget() {
             b"city,Troms\xf8".to_vec(),
             "city,Troms",
         ),
+        ("__init__.py", "text/plain", Vec::new(), "</attachment>"),
+        ("none.pdf", "application/pdf", Vec::new(), "attachment"),
         (
             "long.csv",
             "text/csv",

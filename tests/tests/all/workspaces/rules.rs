@@ -35,3 +35,29 @@ fn neither_a_spelling_nor_a_link_escapes_a_rule() {
     );
     coder.manes("replay").arg(flow).ok();
 }
+
+#[test]
+fn rules_and_patches_follow_the_place_of_the_copy() {
+    let Some(coder) = Coder::new("at = '/srv/app'") else {
+        return;
+    };
+    let rule = "restrict = ['repo/write never if path = ci/*', 'repo/write never if path = /workspace/old/*', 'repo/write never if path = /srv/app/new/*']";
+    coder.edit_manifest("history_kib", &format!("{rule}\nhistory_kib"));
+    let write = |path: &str| json!(["write", { "path": path, "text": "new" }]);
+    let flow = coder.expect(
+        "",
+        &[
+            (write("/srv/app/ci/x"), "not allowed"),
+            (write("/srv/app/old/x"), "not allowed"),
+            (write("new/x"), "not allowed"),
+            (write("b.txt"), "to /srv/app/b.txt"),
+            (
+                json!("echo $PWD *; ls /workspace"),
+                "/srv/app a.txt b.txt\nls: cannot access",
+            ),
+            (json!(["diff", { "path": "/srv/app/b.txt" }]), "+++ b/b.txt"),
+        ],
+    );
+    assert!(!coder.results()[3].contains("skipped"));
+    coder.manes("replay").arg(flow).ok();
+}

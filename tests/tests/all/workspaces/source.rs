@@ -1,0 +1,148 @@
+//! A workspace agrees with bash and git about what has happened, and about what is source.
+
+use super::Coder;
+use super::results::{has, outside};
+use crate::cli::cmd::{Cmd, binary};
+use crate::cli::desk::repository;
+use manes_tests::seed::rotation;
+use serde_json::json;
+
+fn compare_with_bash(seeds: u64) {
+    let Some(coder) = Coder::new("") else { return };
+    let script = repository().join("tests/workspace/differential.py");
+    let played = Cmd::program("python3")
+        .arg(script)
+        .arg(binary("manes"))
+        .env("MANES_HOME", coder.desk.home());
+    let played = played
+        .args([rotation().to_string(), seeds.to_string()])
+        .ok();
+    assert_eq!(played.stdout.matches(": equal").count() as u64, seeds);
+}
+
+#[test]
+fn generated_work_ends_as_in_plain_bash() {
+    compare_with_bash(3);
+}
+
+#[test]
+fn thirty_seeds_of_work_end_as_in_plain_bash() {
+    compare_with_bash(30);
+}
+
+#[test]
+fn what_skip_has_kept_out_of_the_template_stays_out_of_the_patch() {
+    let Some(coder) = Coder::new("skip = ['build']") else {
+        return;
+    };
+    outside(
+        &coder,
+        "cd checkout; mkdir build make; echo x | tee build/old > make/steps; git init -q; git add .",
+    );
+    let (flow, _) = coder.turn(
+        "",
+        json!([
+            "git checkout build; mkdir __pycache__; touch __pycache__/a; git add -A",
+            "mv make build/make && sed -i s/x/y/ build/make/steps && touch build/make/output",
+        ]),
+    );
+    let view = coder.manes(&format!("workspace diff {flow}")).json();
+    assert_eq!(
+        view["files"],
+        json!([{ "path": "build/make/steps", "change": "added" }, { "path": "make/steps", "change": "removed" }])
+    );
+}
+
+#[test]
+fn a_credential_stays_out_unless_git_has_it() {
+    let Some(coder) = Coder::new("") else { return };
+    outside(&coder, "cd checkout; echo plain | tee .env .env.example a.pem > .env.test; echo canary | tee .env.production.local > id_rsa
+        printf -- '-----BEGIN PRIVATE KEY-----\\ncanary' > b.pem; mkdir .venv; touch .venv/pyvenv.cfg");
+    let copied = |expected: &str| {
+        let ran = coder
+            .manes("run coder")
+            .arg(coder.plan(json!(["grep -ls -e plain -e canary .env* * | xargs"])))
+            .ok();
+        has(
+            &ran.stderr,
+            &[
+                ".env.production.local is not copied",
+                "b.pem is not",
+                ".venv in `read`",
+            ],
+        );
+        assert_eq!(super::printed(&coder.results()[0]), expected);
+    };
+    copied(".env.example a.pem");
+    outside(
+        &coder,
+        "cd checkout; git init -q; git add .env .env.test; echo canary >> .env.test",
+    );
+    copied(".env .env.example a.pem");
+}
+
+#[test]
+fn a_template_that_cannot_be_copied_fails_the_doctor_and_the_run() {
+    let Some(coder) = Coder::new("limits.disk_mib = 1") else {
+        return;
+    };
+    coder.write("checkout/large", &"x".repeat(2 << 20));
+    has(
+        &coder.manes("doctor").exits(1).stdout,
+        &["raise `limits.disk_mib`"],
+    );
+    coder
+        .manes("run coder")
+        .arg(coder.plan(json!(["ls"])))
+        .refuses(3, &["raise `limits.disk_mib`"]);
+}
+
+#[test]
+fn each_agent_has_a_shell_of_its_own() {
+    let steps = "[workflow.fix]\nsteps = [
+        { name = 'enter', do = 'repo/run', input = { command = 'mkdir own docs; cd own; export WHO=workflow' } },
+        { do = 'coder', with = ['event'] },
+        { name = 'check', do = 'repo/run', input = { command = 'echo $WHO in $PWD' } }]";
+    let Some(coder) = Coder::new(steps) else {
+        return;
+    };
+    let plan = coder.plan(json!([
+        "echo ${WHO:-nobody} in $PWD; cd docs; export WHO=coder",
+        "printf 'WHO=coder\\0' | tee ~/.manes-shell /shells/fix /run/manes/scratch/shells/fix",
+        ["write", { "path": "/proc/self/fd/9/fix", "text": "WHO=coder" }],
+    ]));
+    let ran = coder.manes("run fix --thread t").arg(plan).ok();
+    has(&ran.stdout, &["workflow in /workspace/own"]);
+    has(&coder.results()[0], &["nobody in /workspace\n"]);
+    assert_eq!(
+        coder.sh("--thread t", "echo $WHO in $PWD; cd -"),
+        "coder in /workspace/docs\n/workspace"
+    );
+}
+
+#[test]
+fn only_its_author_continues_the_shell_of_version_0_5() {
+    let steps = "[workflow.check]\nsteps = [{ do = 'repo/run', input = { command = 'echo ${WHO:-nobody} in $PWD' } }]";
+    let Some(coder) = Coder::new(steps) else {
+        return;
+    };
+    coder.turn(
+        "--thread t",
+        json!([["write", { "path": "~/.manes-shell", "text": "PWD=/tmp\0WHO=coder\0" }]]),
+    );
+    has(
+        &coder.manes("run check go --thread t").ok().stdout,
+        &["nobody in /workspace"],
+    );
+    assert_eq!(
+        coder.sh(
+            "--thread t",
+            "echo $WHO in $PWD; cd /workspace; unset WHO OLDPWD"
+        ),
+        "coder in /tmp"
+    );
+    assert_eq!(
+        coder.sh("--thread t", "echo ${WHO:-nobody} in $PWD"),
+        "nobody in /workspace"
+    );
+}
