@@ -1,0 +1,2 @@
+#!/bin/bash
+grep -x hello greeting.txt
