@@ -3,6 +3,9 @@
 use crate::turn::{Call, Turn};
 use serde::Deserialize;
 
+/// The host writes this between the instructions and its own advice. A failed reading lacks it.
+const RULE: &str = "\n\n---\n";
+
 #[derive(Deserialize)]
 struct Arguments {
     skill: String,
@@ -13,7 +16,10 @@ struct Arguments {
 pub(crate) struct Loaded(Vec<(usize, usize, Call)>);
 
 fn skill_of(call: &Call) -> Option<(String, String)> {
-    let server = call.name.strip_suffix("-skills/read")?;
+    let server = call
+        .name
+        .strip_suffix("-skills/read")
+        .filter(|_| call.result.contains(RULE))?;
     let Arguments { skill, file } = serde_json::from_str(&call.arguments).ok()?;
     matches!(file.as_deref(), None | Some("" | "SKILL.md")).then(|| (server.to_owned(), skill))
 }
@@ -62,7 +68,7 @@ mod tests {
         Call {
             name: "clerk-skills/read".to_owned(),
             arguments: arguments.to_owned(),
-            result: result.repeat(20_000),
+            result: result.repeat(20_000 - RULE.len()) + RULE,
             ..Call::default()
         }
     }
@@ -76,6 +82,10 @@ mod tests {
                 read(r#"{"skill":"a"}"#, "2"),
                 read(r#"{"skill":"a","file":"x"}"#, "3"),
             ];
+            turns[0].calls.push(Call {
+                result: "failed".to_owned(),
+                ..read(r#"{"skill":"a"}"#, "")
+            });
             for _ in 0..100 {
                 turns.push(Turn::new(&"q".repeat(900), "a"));
                 crate::room::fit(&mut turns, 16 << 10, in_steps);
@@ -89,7 +99,7 @@ mod tests {
                     ["2"]
                 );
             }
-            assert!(turns.len() < 20);
+            assert_ne!(turns[0].question, "q");
         }
     }
 }
