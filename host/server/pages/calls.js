@@ -59,7 +59,7 @@ const ROLES = { system: 'Instructions', user: 'Request', assistant: 'Model', too
 function said(role, text, calls = []) {
   return html`<li class=${role}><b>${ROLES[role] ?? role}</b><div>
     ${text ? html`<p class="text">${inert(text)}</p>` : ''}
-    ${calls.map((tool) => html`<p class="text"><span class="handle">${inert(tool.name)}</span> ${brief(tool.arguments, 2000)}</p>`)}</div></li>`;
+    ${calls.map((tool) => typeof tool === 'string' ? html`<p class="nothing">${inert(tool)}</p>` : html`<p class="text"><span class="handle">${inert(tool.name)}</span> ${brief(tool.arguments, 2000)}</p>`)}</div></li>`;
 }
 
 function message(data) {

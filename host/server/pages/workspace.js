@@ -115,7 +115,7 @@ class Patch extends LitElement {
   /** @param {{path: string, change: string}[]} files */
   overview(files) {
     const line = (/** @type {typeof files[0]} */ file) => html`<li class="text"><button class="link" @click=${() => this.jump(file.path)}>${fileLine(file)}</button></li>`;
-    return html`<h3>${many(files.length, 'changed file')} <button class="link" @click=${this.save}>Download the patch</button></h3>
+    return html`<p><b>${many(files.length, 'changed file')}</b> <button class="link" @click=${this.save}>Download the patch</button></p>
       <ul class="files">${files.slice(0, FILES_MAX).map(line)}
         ${files.length > FILES_MAX ? html`<li class="nothing">and ${files.length - FILES_MAX} more</li>` : ''}</ul>`;
   }

@@ -88,6 +88,8 @@ fn file(part: &Json) -> Option<Picture> {
     };
     // A browser gives no type to a file whose ending it does not know.
     let media_type = match media_type {
+        // A provider refuses an empty PDF, whereas an empty text needs no reader.
+        claimed if data.is_empty() && !claimed.starts_with("image/") => "text/plain",
         "" => "application/octet-stream",
         claimed => claimed,
     };

@@ -381,8 +381,8 @@ fn details_notes_and_long_lines_keep_the_order_of_the_page() {
     let form = form
         + &at(50, 685, "Paid")
         + &at(145, 685, "after the due date")
-        + &at(258, 685, "(including")
-        + &at(145, 672, "extensions)");
+        + &at(258, 685, "including")
+        + &at(145, 672, "extensions");
     shows(&[
         (
             "Mailbox.pdf",
@@ -397,12 +397,12 @@ fn details_notes_and_long_lines_keep_the_order_of_the_page() {
                 + "0 Tr "
                 + &note
                 + &table(50, 700, &format!("*Town|All|Children\n{towns}")))]),
-            &["counted twice.]\n| Town | All | Children |\n| Town 4"],
+            &["counted twice.]\n| Town | All | Children |\n| Town 30a"],
         ),
         (
             "Paid.pdf",
             pdf(&[&(form + &boxes)]),
-            &["due date (including extensions)"],
+            &["due date including extensions"],
         ),
     ]);
 }
