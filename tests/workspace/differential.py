@@ -1,7 +1,7 @@
 """Plays the same generated work in a workspace and in plain bash: differential.py MANES FIRST_SEED COUNT.
 
 Each step must print the same in both. Afterwards, the export must equal the plain folder, and the patch must reproduce
-all that git calls source. Files that were only moved count as source, wherever they are.
+all that git calls source. A file that was only moved counts as source wherever it is, and no other file in `skip` does.
 """
 
 import contextlib
@@ -81,6 +81,8 @@ class Shell:
         self.origins: dict[str, str] = {}
         # The files in `skip` that are source all the same.
         self.kept: set[str] = set()
+        # Those that were kept at any time in this sandbox.
+        self.ever: set[str] = set()
 
     def path(self, folders: list[str] = FOLDERS) -> str:
         return f"{self.random.choice(folders)}/{self.random.choice(NAMES)}"
@@ -144,8 +146,8 @@ class Shell:
             came = {path: inodes.get((self.top / path).lstat().st_ino, path) for path in files(self.top)}
         known = {path for path in before if not is_skipped(path)} | self.kept
         came = {path: old if old in known else path for path, old in came.items()}
-        tracked = source(self.top, "--cached")
-        self.kept = {path for path, old in came.items() if old in known or path in tracked or not is_skipped(path)}
+        self.ever |= known
+        self.kept = {path for path, old in came.items() if old in known or path in self.ever or not is_skipped(path)}
         self.origins = {path: self.origins[old] for path, old in came.items() if old in self.origins}
         return ("run", {"command": command}), printed
 
@@ -229,6 +231,7 @@ def play(binary: str, seed: int, folder: Path) -> list[str]:
             # The sandbox has ended, and with it the skipped files.
             for path in files(plain).keys() - shell.kept:
                 (plain / path).unlink()
+            shell.ever.clear()
         server.shutdown()
     manes("workspace", "export", flow, "export")
     faults += differences("the export", files(plain), files(folder / "export"))

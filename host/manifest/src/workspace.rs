@@ -12,7 +12,7 @@ const LIMIT_MAX: u32 = 1 << 20;
 const PROCESSES_MAX: u32 = 2048;
 /// The folders that each sandbox mounts itself.
 const TAKEN: [&str; 6] = ["/dev", HOME, "/proc", "/run/manes", "/sys", "/tmp"];
-/// Without an image, these come from the machine.
+/// The copy must not hide these. Without an image, they are read-only, so it cannot lie inside of them either.
 const OF_MACHINE: &str = "/bin /etc /lib /lib64 /sbin /usr/bin /usr/include /usr/lib /usr/lib64 /usr/libexec /usr/local /usr/sbin /usr/share";
 
 /// `[workspace.NAME]`.
@@ -36,7 +36,7 @@ pub struct WorkspaceSection {
     /// Folders that commands can read at their usual paths, and that are not recorded. The `bin` or `.bin` of each joins `PATH`.
     #[schemars(extend("examples" = [["venv"]]))]
     pub read: Vec<PathBuf>,
-    /// Files that are neither copied nor recorded, written as in `.gitignore`. They are lost when the sandbox ends, unless a command has moved a recorded file there or added one to git. `__pycache__` is always among them.
+    /// Files that are neither copied nor recorded, written as in `.gitignore`. They are lost when the sandbox ends, unless a command has moved a recorded file there. `__pycache__` is always among them.
     #[schemars(extend("examples" = [["node_modules", "*.o"]]))]
     pub skip: Vec<String>,
     /// The addresses to which commands may open TCP connections, each as `HOST:PORT`.
@@ -129,10 +129,12 @@ impl WorkspaceSection {
             .is_some_and(|rest| rest.split('/').all(is_name))
         {
             return Err(format!(
-                "{place:?} must be a plain absolute path such as \"/app\""
+                "{place:?} must be a plain absolute path such as \"/app\", without a slash at its end"
             ));
         }
-        let of_machine = OF_MACHINE.split(' ').filter(|_| self.image.is_none());
+        let of_machine = OF_MACHINE
+            .split(' ')
+            .filter(|folder| self.image.is_none() || Path::new(folder).starts_with(place));
         let overlaps = |other: &&str| {
             Path::new(place).starts_with(other) || Path::new(other).starts_with(place)
         };

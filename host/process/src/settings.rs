@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 /// A `*` at the end of a name stands for any rest.
 const SETTINGS: &str = "ImageMagick-* R/Makeconf R/Renviron R/javaconf R/ldpaths R/repositories chromium.d debian_version ghostscript gnucobol groff \
     inputrc java java-* ld.so.conf ld.so.conf.d libreoffice locale.alias lsb-release magic magic.mime maven/logging maven/m2.conf mono \
-    papersize perl php/*/cli php/*/mods-available python3* sgml shells ssl/certs/java texmf vim xml";
+    papersize perl/XML php/*/cli php/*/mods-available python3* sgml shells ssl/certs/java texmf vim xml";
 
 fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     fs::read_dir(folder)

@@ -10,7 +10,7 @@ use serde_json::{Value as Json, json};
 /// The number of changed files that the note of a call names.
 const NAMED_MAX: usize = 50;
 const RESTORED: &str = "this sandbox was restored from the record, without earlier background processes and skipped files";
-const LAYER_LOST: &str = "all earlier changes of the image are gone, such as installed packages; only the workspace, the home and /tmp were kept";
+const LAYER_LOST: &str = "any earlier changes of the image are gone, such as installed packages; only the workspace, the home and /tmp were kept";
 const UNDONE: &str = "the files are as they were before this call";
 
 /// The ledger stores it as JSON, for a call whose outcome gets lost.

@@ -23,7 +23,7 @@ use std::ffi::OsString;
 use std::io::{self, BufReader, Read as _, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 use variables::Variables;
 
@@ -61,7 +61,6 @@ pub fn attend(
         limits,
         skip,
         place,
-        left_out,
         heir,
     } = channel.receive()?;
     let (skip, place) = (
@@ -76,12 +75,7 @@ pub fn attend(
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o022));
     let mut tracker = restore(&mut channel, &roots)?;
     let copy = inside.folder(WORKSPACE)?;
-    let mut source = Source::new(
-        skip,
-        copy.as_fd(),
-        left_out.into_iter().map(PathBuf::from).collect(),
-        &tracker,
-    );
+    let mut source = Source::new(skip, copy.as_fd());
     let variables = Variables::new(variables, place, inside.folder(SHELLS)?, heir);
     let mut shell = Shell::new(variables, limits, (place, copy.as_fd()));
     loop {

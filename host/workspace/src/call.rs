@@ -4,7 +4,7 @@ use crate::answer::Answer;
 use crate::error::{Result, WorkspaceError};
 use crate::history::{self, FlowHistory, Line, Owner, Recorder, State, Step};
 use crate::image::Image;
-use crate::patch::{self, Tracked};
+use crate::patch;
 use crate::sandbox::Sandbox;
 use crate::seats::{Running, Seats};
 use crate::site::Site;
@@ -16,7 +16,7 @@ use manes_engine::provider::GuestContext;
 use manes_ledger::{Ledger, RecordQuery};
 use manes_manifest::WorkspaceScope;
 use manes_policy::classifier::{CallFacts, Classification};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -73,7 +73,7 @@ impl Call {
             .filter(|running| running.step == step && Arc::ptr_eq(&running.site, &self.site))
         {
             Some(running) => running,
-            None => self.restore(step, is_restored).await?,
+            None => self.restore(&line, step, is_restored).await?,
         };
         let envelope = &mut recorder.envelope;
         (envelope.activation, envelope.attempt, envelope.call) = (
@@ -149,9 +149,8 @@ impl Call {
             .await
     }
 
-    async fn restore(&self, step: u64, is_restored: bool) -> Result<Running> {
-        self.seats
-            .make_room(&self.site.name, self.site.section.concurrency);
+    async fn restore(&self, line: &Line, step: u64, is_restored: bool) -> Result<Running> {
+        self.seats.make_room(line, self.site.section.concurrency);
         let state = State::read(&self.ledger, step)?;
         let chunk = |digest: &_| match self.caller.is_closed() {
             true => Err(cancelled()),
@@ -181,18 +180,6 @@ impl Call {
         if state.tree.contains_key(Path::new(OLD_SHELL)) {
             let author = state.author(&self.ledger, OLD_SHELL)?;
             setup.heir = author.or_else(|| Some(self.guest.journal.subject().agent.clone()));
-        }
-        if !setup.skip.is_empty() {
-            let template = State::read(&self.ledger, state.template)?;
-            let is_left_out = |file: &PathBuf| {
-                !template.tree.contains_key(file) && self.site.template.skip.covers(file, false)
-            };
-            setup.left_out.extend(
-                Tracked::read(&self.ledger, &template)?
-                    .files()
-                    .filter(is_left_out)
-                    .map(PathBuf::into_os_string),
-            );
         }
         Ok(setup)
     }

@@ -22,7 +22,7 @@ impl Image {
             .all(|shell| folder.join(shell).symlink_metadata().is_err())
         {
             return Err(format!(
-                "`image` must name an unpacked root file system with /bin/bash, and {} has none",
+                "`image` must name an unpacked root file system with /bin/bash, and {} is no such folder",
                 folder.display()
             ));
         }

@@ -11,7 +11,6 @@ mod tracked;
 
 pub(crate) use names::{is_git, listed};
 pub(crate) use reading::for_model;
-pub(crate) use tracked::Tracked;
 
 use crate::error::Result;
 use crate::history::State;

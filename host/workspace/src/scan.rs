@@ -128,10 +128,6 @@ impl Tracker {
         self.0.contains_key(path.as_os_str())
     }
 
-    pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
-        self.0.keys().map(Path::new)
-    }
-
     /// Lets the next scan read these files whatever their times are.
     pub(crate) fn distrust(&mut self, inodes: &[u64]) {
         for known in self.0.values_mut().take_while(|_| !inodes.is_empty()) {

@@ -32,6 +32,8 @@ struct Seat {
     line: Line,
     user: Option<UserId>,
     place: Place,
+    /// False while it has served only calls that need no sandbox.
+    counts: bool,
     idle_rounds: u32,
 }
 
@@ -70,35 +72,34 @@ impl Seats {
         self.sweeping.call_once(|| self.sweep());
         let mut all = self.all();
         let known = all.extract_if(.., |seat| seat.line == *line).next();
+        let counts = known.as_ref().is_some_and(|seat| seat.counts);
         let place = known.map(|seat| seat.place).unwrap_or_default();
         all.push(Seat {
             line: line.clone(),
             user,
             place: place.clone(),
+            counts,
             idle_rounds: 0,
         });
         place
     }
 
     /// Ends idle sandboxes of a section, so that at most `most` remain together with that of the caller.
-    pub(crate) fn make_room(&self, name: &str, most: u32) {
+    pub(crate) fn make_room(&self, line: &Line, most: u32) {
+        self.all()
+            .iter_mut()
+            .for_each(|seat| seat.counts |= seat.line == *line);
+        let counts = |seat: &Seat| seat.counts && seat.line.name == line.name;
         self.remove(|seat| {
             seat.is_idle() && seat.place.try_lock().is_ok_and(|place| place.is_none())
         });
-        let mut excess = most as usize
-            ..self
-                .all()
-                .iter()
-                .filter(|seat| seat.line.name == name)
-                .count();
+        let mut excess = most as usize..self.all().iter().filter(|seat| counts(seat)).count();
         // A claimed one gives way only to a turn that uses several workspaces of the section.
         for spares_claimed in [true, false] {
             let is_spared = |seat: &Seat| {
                 !seat.is_idle() || (spares_claimed && self.turns.is_claimed(&seat.line))
             };
-            self.remove(|seat| {
-                seat.line.name == name && !is_spared(seat) && excess.next().is_some()
-            });
+            self.remove(|seat| counts(seat) && !is_spared(seat) && excess.next().is_some());
         }
     }
 

@@ -32,10 +32,6 @@ impl Site {
     ) -> Result<Self, String> {
         let section = manifest.workspace.get(name).cloned().unwrap_or_default();
         let empty = manes_process::private_folder().map_err(|why| why.to_string())?;
-        let layout = Layout {
-            is_sealed,
-            ..layout(manifest, (name, &section), hidden, empty.path())?
-        };
         let image = section
             .image
             .as_ref()
@@ -44,9 +40,17 @@ impl Site {
         let of_image = image
             .as_ref()
             .and_then(|image| image.folder_at(section.place()));
+        let copied = WorkspaceSection {
+            template: section.template.clone().or_else(|| of_image.clone()),
+            ..section.clone()
+        };
+        let layout = Layout {
+            is_sealed,
+            ..layout(manifest, (name, &copied), hidden, empty.path())?
+        };
         Ok(Self {
             name: name.to_owned(),
-            template: Template::new(manifest, name, &section, of_image)?,
+            template: Template::new(manifest, name, &copied, of_image)?,
             cells: Cells::new(layout)
                 .map_err(|why| format!("cannot confine its commands: {why}"))?,
             image,
@@ -61,7 +65,6 @@ impl Site {
             limits: self.section.limits,
             skip: self.section.skip.clone(),
             place: self.section.place().to_owned(),
-            left_out: Vec::new(),
             heir: None,
         }
     }

@@ -5,7 +5,7 @@ use ignore::Match;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use std::path::Path;
 
-/// It is skipped even if git tracks it.
+/// Nobody misses these files, so no note names them.
 pub(crate) const ALWAYS: &str = "__pycache__";
 
 pub(crate) struct Skip(Gitignore);

@@ -23,7 +23,7 @@ pub(crate) struct Template {
     line: Line,
     folder: Option<DirectoryGrant>,
     project: PathBuf,
-    pub(crate) skip: Skip,
+    skip: Skip,
     /// True if the folder has its own place in the sandbox, so that its scripts find their paths.
     is_in_place: bool,
     /// The readable folders inside of it, which a sandbox mounts instead.
@@ -43,8 +43,7 @@ impl Template {
         let folder = section
             .template
             .as_ref()
-            .map(|folder| manifest.resolve(folder))
-            .or_else(|| of_image.clone());
+            .map(|folder| manifest.resolve(folder));
         let is_in_place =
             |folder: PathBuf| folder == Path::new(section.place()) || Some(folder) == of_image;
         if folder

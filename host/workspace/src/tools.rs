@@ -34,7 +34,7 @@ pub fn list(section: &WorkspaceSection) -> Vec<Tool> {
     let path = text(&format!("Absolute, or relative to {place}."));
     let root = match section.image {
         Some(_) => {
-            " You are root, the only user: chown and su succeed without an effect. Changes outside of that folder, your home and /tmp last until a result says that they are gone."
+            " You are root, the only user: after chown or su, everything is still root's. Start a program that refuses root under `unshare -U`. No server of yours can use the port of an outside address. Changes outside of that folder, your home and /tmp last until a result says that they are gone."
         }
         None => "",
     };

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use manes_manifest::WorkspaceLimits;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::ffi::OsString;
 use std::io;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -18,8 +17,6 @@ pub(crate) struct Setup {
     pub(crate) skip: Vec<String>,
     /// Where commands find the copy.
     pub(crate) place: String,
-    /// The tracked files that `skip` has kept out of the template.
-    pub(crate) left_out: Vec<OsString>,
     /// The agent that continues the [shell of version 0.5.0](crate::tree::OLD_SHELL).
     pub(crate) heir: Option<String>,
 }

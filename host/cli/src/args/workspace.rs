@@ -7,7 +7,7 @@ use std::path::PathBuf;
 pub(crate) enum WorkspaceCommand {
     /// Print all changes since the template, as a patch for `git apply`
     #[command(
-        after_help = "The patch leaves out .git, and new files that a .gitignore ignores. On a terminal, it only names binary files.\n\
+        after_help = "The patch leaves out .git, and new files that git ignores, unless they were moved there. On a terminal, it only names binary files.\n\
             Run `git apply` at the top of the repository, because it silently skips the patch in a subfolder. \
             If the template is a subfolder, add `--directory=FOLDER`.\n\
             Example: manes workspace diff 4bf9 > fix.patch"

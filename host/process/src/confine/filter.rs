@@ -89,8 +89,16 @@ fn in_own_network(refused: &[i64]) -> Result<BpfProgram, Failure> {
 }
 
 /// For the commands of an attended cell. In a namespace of their own, they could mount a file system that no limit covers.
-pub(super) fn attended() -> Result<BpfProgram, Failure> {
-    in_own_network(&[libc::SYS_fsopen, libc::SYS_mount])
+/// The same holds for segments of System V, and a filter cannot read the flags of `clone3`.
+pub(super) fn attended() -> Result<[BpfProgram; 3], Failure> {
+    let has_flag = SeccompCmpOp::MaskedEq(libc::CLONE_NEWIPC.unsigned_abs().into());
+    let rule = SeccompRule::new(vec![condition(0, has_flag, libc::CLONE_NEWIPC)?])?;
+    let namespaces = [libc::SYS_clone, libc::SYS_unshare].map(|call| (call, vec![rule.clone()]));
+    Ok([
+        in_own_network(&[libc::SYS_fsopen, libc::SYS_mount])?,
+        refusing(namespaces.into(), libc::EPERM)?,
+        refusing(always([libc::SYS_clone3]).collect(), libc::ENOSYS)?,
+    ])
 }
 
 /// For root on an image, who is the only user that the kernel knows there. Installers and servers fail if they cannot name another

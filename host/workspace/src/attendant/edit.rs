@@ -13,7 +13,14 @@ pub(super) fn edit(path: &Path, old: &str, new: &str) -> io::Result<String> {
 /// The new content, and the line at which the change begins.
 fn replaced(content: &[u8], old: &str, new: &str) -> Result<(Vec<u8>, usize), String> {
     check_encoding(content, new)?;
-    // Models write line feeds, also for a file from Windows. With a carriage return, they mean exactly these bytes.
+    // Models write line feeds, also for a file from Windows. Only a change of nothing but line ends, or of a lone carriage return, means exact bytes.
+    let [plain_old, plain_new] = [old, new].map(|text| text.replace("\r\n", "\n"));
+    let is_plain = old.contains('\r') && plain_old != plain_new && !plain_old.contains('\r');
+    let (old, new) = if is_plain {
+        (&*plain_old, &*plain_new)
+    } else {
+        (old, new)
+    };
     let returns = match old.contains('\r') {
         true => Vec::new(),
         false => Vec::from_iter(memchr::memmem::find_iter(content, b"\r\n")),
@@ -105,6 +112,7 @@ mod tests {
             ("a\r\nb", "b", "b\nc", "a\r\nb\r\nc"),
             ("a\r\nb\r\n", "a\n", "x\r\ny\r\n", "x\r\ny\r\nb\r\n"),
             ("a\r\nb\r\n", "a\r\n", "a\n", "a\nb\r\n"),
+            ("a\r\nb\r\n", "a\r\nb", "a\nx\nb", "a\r\nx\r\nb\r\n"),
             ("é\n", "é", "è", "è\n"),
         ] {
             let (edited, _) = replaced(content.as_bytes(), old, new).unwrap();

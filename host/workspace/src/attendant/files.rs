@@ -4,6 +4,7 @@ use crate::wire::Done;
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags};
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
+use std::os::fd::OwnedFd;
 use std::path::{Component, Path, PathBuf};
 
 /// Linux follows no more links in one path.
@@ -71,6 +72,17 @@ fn open(path: &Path, flags: OFlags) -> io::Result<File> {
     }
 }
 
+pub(super) fn folder(path: &Path) -> io::Result<OwnedFd> {
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    Ok(rustix::fs::openat2(
+        CWD,
+        path,
+        flags,
+        Mode::empty(),
+        ResolveFlags::NO_MAGICLINKS,
+    )?)
+}
+
 pub(super) fn content(path: &Path) -> io::Result<Vec<u8>> {
     let (mut content, max) = (Vec::new(), FILE_MIB_MAX << 20);
     match open(path, OFlags::RDONLY)?
@@ -129,7 +141,12 @@ fn page(text: &str, first: usize, count: usize) -> Result<String, String> {
 }
 
 pub(super) fn write(path: &Path, content: &[u8]) -> io::Result<String> {
-    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+    for step in Vec::from_iter(path.ancestors().skip(1)).into_iter().rev() {
+        match folder(step) {
+            Err(why) if why.kind() == io::ErrorKind::NotFound => std::fs::create_dir(step)?,
+            found => drop(found?),
+        }
+    }
     open(path, OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC)?.write_all(content)?;
     Ok(format!(
         "wrote {} bytes to {}",

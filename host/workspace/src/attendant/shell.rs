@@ -1,5 +1,6 @@
 //! Runs a command within its limits.
 
+use super::files;
 use super::output::Output;
 use super::variables::{self, FOLDER, Variables};
 use crate::wire::{Ran, Stop, mib};
@@ -8,7 +9,7 @@ use manes_process::Inside;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read as _};
-use std::os::fd::{AsFd as _, BorrowedFd};
+use std::os::fd::{AsFd as _, AsRawFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
@@ -97,7 +98,7 @@ impl<'a> Shell<'a> {
         input.write_all_at(command.as_bytes(), 0)?;
         let (pipe, written) = io::pipe()?;
         rustix::io::ioctl_fionbio(&pipe, true)?;
-        let bash = self.bash(agent, &input, written)?;
+        let (bash, _folder) = self.bash(agent, &input, written)?;
         inside.resume();
         let ended = inside.start(bash)?;
 
@@ -168,28 +169,35 @@ impl<'a> Shell<'a> {
         })
     }
 
-    fn bash(&mut self, agent: &str, input: &File, output: PipeWriter) -> io::Result<Command> {
+    fn bash(
+        &mut self,
+        agent: &str,
+        input: &File,
+        output: PipeWriter,
+    ) -> io::Result<(Command, OwnedFd)> {
         let mut variables = self.variables.current(agent);
         let folder = variables
             .entry(FOLDER.into())
             .or_insert_with(|| self.copy.0.into());
-        if !Path::new(folder).is_dir() {
+        // A command has chosen this path, and the attendant enters it with its own rights.
+        let open = files::folder(Path::new(folder)).or_else(|_| {
             self.remarks.push(format!(
                 "{} no longer exists, so the command began in {}",
                 folder.display(),
                 self.copy.0.display()
             ));
             *folder = self.copy.0.into();
-        }
+            files::folder(self.copy.0)
+        })?;
         let mut bash = Command::new("/bin/bash");
         bash.args(["-c", SCRIPT, "bash"])
-            .current_dir(folder)
+            .current_dir(format!("/proc/self/fd/{}", open.as_raw_fd()))
             .env_clear()
             .envs(variables);
         bash.stdin(input.try_clone()?)
             .stdout(output.try_clone()?)
             .stderr(output);
-        Ok(bash)
+        Ok((bash, open))
     }
 
     fn excess(&self, inside: &mut dyn Inside) -> Option<Stop> {

@@ -1,13 +1,12 @@
-//! Finds the files that are source although `skip` covers them: those that a command has moved there, or has added to git.
+//! Keeps a file in the record when a command moves it to a place that `skip` covers. A patch would otherwise only delete it.
 
-use crate::git_index;
-use crate::scan::{Found, Rules, ScanError, Tracker, open};
+use crate::scan::{Found, Rules, ScanError, Tracker};
 use crate::skip::{ALWAYS, Skip};
-use crate::tree::WORKSPACE;
-use rustix::fs::OFlags;
+use crate::tree::{Fate, WORKSPACE};
+use rustix::time::{ClockId, clock_gettime};
 use std::collections::{HashMap, HashSet};
+use std::ffi::{OsStr, OsString};
 use std::fs;
-use std::io::Read as _;
 use std::os::fd::{AsRawFd as _, BorrowedFd};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -17,30 +16,35 @@ pub(super) type Roots<'a> = [(&'a str, BorrowedFd<'a>)];
 pub(super) struct Source<'a> {
     skip: Skip,
     copy: BorrowedFd<'a>,
-    /// The tracked files that `skip` has kept out of the template. The user still has them, so a patch must not add them.
-    left_out: HashSet<PathBuf>,
-    /// For each index, the other tracked files in `skip`, with the folders around them.
-    tracked: HashMap<PathBuf, HashSet<PathBuf>>,
+    /// The recorded paths in `skip` that have vanished, and are recorded again when they return, as after `git stash`.
+    absent: HashSet<PathBuf>,
+    /// The names of the files that have left the copy, perhaps for `/tmp`.
+    departed: HashSet<OsString>,
+    /// The time of the last scan, on the clock that files use.
+    scanned: (i64, i64),
+}
+
+fn now() -> (i64, i64) {
+    let time = clock_gettime(ClockId::RealtimeCoarse);
+    (time.tv_sec, time.tv_nsec)
+}
+
+fn is_own(path: &Path) -> bool {
+    path.starts_with(WORKSPACE) && path.iter().all(|name| name != ".git" && name != ALWAYS)
 }
 
 impl<'a> Source<'a> {
-    pub(super) fn new(
-        skip: Skip,
-        copy: BorrowedFd<'a>,
-        left_out: HashSet<PathBuf>,
-        tracker: &Tracker,
-    ) -> Self {
-        let mut source = Self {
+    pub(super) fn new(skip: Skip, copy: BorrowedFd<'a>) -> Self {
+        Self {
             skip,
             copy,
-            left_out,
-            tracked: HashMap::new(),
-        };
-        source.read_indexes(tracker.paths());
-        source
+            absent: HashSet::new(),
+            departed: HashSet::new(),
+            scanned: now(),
+        }
     }
 
-    /// Scans once, and again if some of the skipped files turn out to be source.
+    /// Scans once, and again if some of the skipped files were moved there.
     pub(super) fn scan(
         &mut self,
         tracker: &mut Tracker,
@@ -53,7 +57,7 @@ impl<'a> Source<'a> {
                 !is_known
                     && source.skip.covers(path, is_folder)
                     && !moved.contains(path)
-                    && !source.is_tracked(path)
+                    && !source.absent.contains(path)
             };
             tracker.scan(
                 roots.iter().copied(),
@@ -64,88 +68,86 @@ impl<'a> Source<'a> {
                 },
             )
         };
-        let found = scan(self, tracker, &HashSet::new(), room_bytes)?;
-        self.read_indexes(found.changes.iter().map(|(path, _)| path.as_ref()));
+        let mut found = scan(self, tracker, &HashSet::new(), room_bytes)?;
         let moved = self.moved(&found);
-        if moved.is_empty() && !found.skipped.iter().any(|path| self.is_tracked(path)) {
-            return Ok(found);
+        if !moved.is_empty() {
+            let further = scan(
+                self,
+                tracker,
+                &moved,
+                room_bytes.saturating_sub(found.bytes),
+            )?;
+            found = found.and(further);
         }
-        let further = scan(
-            self,
-            tracker,
-            &moved,
-            room_bytes.saturating_sub(found.bytes),
-        )?;
-        Ok(found.and(further))
-    }
-
-    fn is_tracked(&self, path: &Path) -> bool {
-        self.tracked.values().any(|paths| paths.contains(path))
-    }
-
-    fn read_indexes<'p>(&mut self, paths: impl Iterator<Item = &'p Path>) {
-        for path in paths {
-            let (Some(repository), Ok(own)) =
-                (git_index::repository(path), path.strip_prefix(WORKSPACE))
-            else {
-                continue;
-            };
-            let mut index = Vec::new();
-            let _may_be_gone = open(self.copy, own, OFlags::RDONLY)
-                .and_then(|file| file.take(git_index::BYTES_MAX).read_to_end(&mut index));
-            let files = git_index::entries(&index)
-                .into_iter()
-                .flatten()
-                .map(|entry| repository.join(entry.path));
-            let files =
-                files.filter(|file| self.skip.covers(file, false) && !self.left_out.contains(file));
-            self.tracked.insert(path.to_owned(), with_folders(files));
+        for (_, path) in found.vanished.iter().filter(|(_, path)| is_own(path)) {
+            self.departed.extend(path.file_name().map(OsStr::to_owned));
+            if self.skip.covers(path, false) {
+                self.absent.extend(path.ancestors().map(Path::to_owned));
+            }
         }
+        self.scanned = now();
+        Ok(found)
     }
 
-    /// The skipped entries that have the inode of a removed one, and the earlier content of such a folder.
+    /// The skipped entries with the inode of a removed one, and the folders around them. An editor or another file system gives a file
+    /// a new inode, so a fresh file with the name of a removed one counts too, unless there are more of them than were removed.
     fn moved(&self, found: &Found) -> HashSet<PathBuf> {
-        let is_own =
-            |path: &Path| path.starts_with(WORKSPACE) && path.iter().all(|name| name != ".git");
-        let vanished = found.vanished.iter().filter(|(_, path)| is_own(path));
-        let vanished = HashMap::<_, _>::from_iter(vanished.map(|(inode, path)| (*inode, path)));
+        let own = found.vanished.iter().filter(|(_, path)| is_own(path));
+        let inodes = HashSet::<_>::from_iter(own.map(|(inode, _)| *inode));
+        let mut names = HashMap::<&OsStr, (usize, Vec<PathBuf>)>::new();
+        for (path, _) in found
+            .fates
+            .iter()
+            .filter(|(_, fate)| *fate == Fate::Removed)
+        {
+            let is_awaited = |name: &&OsStr| {
+                is_own(path) || (!path.starts_with(WORKSPACE) && self.departed.contains(*name))
+            };
+            if let Some(name) = path.file_name().filter(is_awaited) {
+                names.entry(name).or_default().0 += 1;
+            }
+        }
+        let is_needed = !inodes.is_empty() || !names.is_empty();
         let mut open = Vec::from_iter(
             found
                 .skipped
                 .iter()
-                .filter(|path| !vanished.is_empty() && is_own(path))
-                .map(|path| (path.clone(), false)),
+                .filter(|path| is_needed && is_own(path))
+                .cloned(),
         );
         let mut moved = Vec::new();
-        while let Some((path, is_in_moved)) = open.pop() {
+        while let Some(path) = open.pop() {
             let mut real = PathBuf::from(format!("/proc/self/fd/{}", self.copy.as_raw_fd()));
             real.extend(path.strip_prefix(WORKSPACE));
             let Ok(entry) = real.symlink_metadata() else {
                 continue;
             };
-            let old = vanished.get(&entry.ino());
             if entry.is_dir() {
                 let inner = fs::read_dir(real).into_iter().flatten().flatten();
                 open.extend(
-                    inner.map(|inner| (path.join(inner.file_name()), is_in_moved || old.is_some())),
+                    inner
+                        .map(|inner| path.join(inner.file_name()))
+                        .filter(|inner| is_own(inner)),
                 );
-                // An editor may have replaced a file right after the move.
-                let content = old.filter(|_| !is_in_moved).into_iter().flat_map(|old| {
-                    vanished
-                        .values()
-                        .flat_map(move |inner| inner.strip_prefix(old))
-                });
-                moved.extend(content.map(|inner| path.join(inner)));
             }
-            moved.extend(old.map(|_| path));
+            if inodes.contains(&entry.ino()) {
+                moved.push(path);
+            } else if !entry.is_dir()
+                && (entry.ctime(), entry.ctime_nsec()) > self.scanned
+                && let Some((_, fresh)) = path.file_name().and_then(|name| names.get_mut(name))
+            {
+                fresh.push(path);
+            }
         }
-        with_folders(moved.into_iter())
+        moved.extend(
+            names
+                .into_values()
+                .filter(|(removed, fresh)| fresh.len() <= *removed)
+                .flat_map(|(_, fresh)| fresh),
+        );
+        moved
+            .iter()
+            .flat_map(|path| path.ancestors().map(Path::to_owned))
+            .collect()
     }
-}
-
-fn with_folders(files: impl Iterator<Item = PathBuf>) -> HashSet<PathBuf> {
-    let files = files.filter(|file| file.iter().all(|name| name != ALWAYS));
-    files
-        .flat_map(|file| Vec::from_iter(file.ancestors().map(Path::to_owned)))
-        .collect()
 }

@@ -28,6 +28,15 @@ pub struct State {
     chunks: HashMap<Digest, u64>,
 }
 
+/// What a file or a link keeps when it moves.
+fn identity(node: &Node) -> Option<Node> {
+    let mut node = Some(node.clone()).filter(|node| !node.is_folder())?;
+    if let Node::File { mode, .. } = &mut node {
+        *mode = 0;
+    }
+    Some(node)
+}
+
 impl State {
     /// The state after the step at a position.
     ///
@@ -86,27 +95,40 @@ impl State {
         Ok(state)
     }
 
-    /// A file has moved if one step removes it, and puts the same content with the same time elsewhere.
+    /// A file has moved if one step removes it, and puts the same content with the same time elsewhere. If the step has changed it too,
+    /// it is the only new file with its name.
     fn follow_moves(&mut self, changes: &[Change]) {
-        let mut gone = HashMap::new();
+        let mut gone = HashMap::<_, VecDeque<_>>::new();
         for (path, _) in changes
             .iter()
             .filter(|(_, node)| node.as_ref().is_none_or(Node::is_folder))
         {
             let path = Path::new(path);
-            if let Some(old) = self.tree.get(path).filter(|old| !old.is_folder()) {
+            if let Some(old) = self.tree.get(path).and_then(identity) {
                 let origin = self.origins.remove(path).unwrap_or_else(|| path.to_owned());
-                gone.entry(old)
-                    .or_insert_with(VecDeque::new)
-                    .push_back(origin);
+                gone.entry(old).or_default().push_back((path, origin));
             }
         }
-        for (path, node) in changes {
-            let origin = node
-                .as_ref()
-                .and_then(|node| gone.get_mut(node)?.pop_front());
-            self.origins
-                .extend(origin.map(|origin| (path.into(), origin)));
+        let mut added = HashMap::<_, Vec<_>>::new();
+        for (path, node) in changes
+            .iter()
+            .take(if gone.is_empty() { 0 } else { usize::MAX })
+        {
+            let (path, Some(own)) = (Path::new(path), node.as_ref().and_then(identity)) else {
+                continue;
+            };
+            match gone.get_mut(&own).and_then(VecDeque::pop_front) {
+                Some((_, origin)) => drop(self.origins.insert(path.to_owned(), origin)),
+                None if !self.tree.contains_key(path) => {
+                    added.entry(path.file_name()).or_default().push(path)
+                }
+                None => {}
+            }
+        }
+        for (old, origin) in gone.into_values().flatten() {
+            if let Some([path]) = added.get(&old.file_name()).map(Vec::as_slice) {
+                self.origins.insert(path.to_path_buf(), origin);
+            }
         }
     }
 

@@ -6,6 +6,7 @@ use crate::error::Result;
 use crate::history::State;
 use crate::tree::WORKSPACE;
 use manes_ledger::records::Records;
+use std::collections::HashSet;
 use std::path::{Component, Path, PathBuf};
 
 const MODEL_BYTES: usize = 64 << 10;
@@ -104,7 +105,29 @@ pub(crate) fn for_model(
             "[nothing was compared, because there is no recorded file or folder {whole:?}]"
         ));
     }
-    let (mut text, notes) = Patch::below(records, [&old, &new], only)?.for_reading(MODEL_BYTES)?;
+    let patch = Patch::below(records, [&old, &new], only)?;
+    let (mut text, mut notes) = patch.for_reading(MODEL_BYTES)?;
+    if only.file_name().is_some() {
+        let delivered = HashSet::<_>::from_iter(
+            Patch::new(records, &old, &new)?
+                .files
+                .into_iter()
+                .map(|(path, _)| path),
+        );
+        let lost = Vec::from_iter(
+            patch
+                .files
+                .iter()
+                .map(|(path, _)| *path)
+                .filter(|path| !delivered.contains(path)),
+        );
+        if !lost.is_empty() {
+            notes.push(format!(
+                "the whole patch leaves out {}, because git ignores or reserves this path",
+                listed(&lost, NAMES_BYTES)
+            ));
+        }
+    }
     if text.is_empty() {
         text = match notes.is_empty() {
             true => format!("Nothing has changed in {}.", whole.display()),

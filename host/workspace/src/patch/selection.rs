@@ -7,17 +7,19 @@ use super::tracked::Tracked;
 use crate::error::Result;
 use crate::git_index;
 use crate::history::State;
+use crate::skip::ALWAYS;
 use crate::tree::{Fate, Node, Tree, WORKSPACE};
 use manes_ledger::records::Records;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Bound::{Excluded, Unbounded};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const GIT: &str = "changes in the files of git itself";
 const IGNORED: &str = "new files that a .gitignore ignores";
 const UNTRACKED: &str = "changes in ignored files, which git could not restore";
 const EMPTY: &str = "empty folders that were added or removed";
 const PERMISSIONS: &str = "changes of permissions that git cannot express";
+const UNRECORDED: &str = "files that were added to git, and are in `skip` or were removed again";
 const NAMES_BYTES: usize = 1000;
 
 #[derive(Default)]
@@ -25,19 +27,25 @@ pub(super) struct Selection<'a> {
     pub(super) files: Vec<(&'a Path, Fate)>,
     pub(super) has_long_ids: bool,
     /// The other paths by their reason.
-    left_out: BTreeMap<&'static str, BTreeSet<&'a Path>>,
+    left_out: BTreeMap<&'static str, BTreeSet<PathBuf>>,
 }
 
-impl<'a> Selection<'a> {
-    fn leave_out(&mut self, reason: &'static str, path: &'a Path) {
-        self.left_out.entry(reason).or_default().insert(path);
+impl Selection<'_> {
+    fn leave_out(&mut self, reason: &'static str, path: &Path) {
+        self.left_out
+            .entry(reason)
+            .or_default()
+            .insert(path.to_owned());
     }
 
     pub(super) fn sentences(&self) -> Vec<String> {
         let sentences = self.left_out.iter().map(|(reason, paths)| {
             format!(
                 "the patch leaves out {reason}: {}",
-                listed(&Vec::from_iter(paths.iter().copied()), NAMES_BYTES)
+                listed(
+                    &Vec::from_iter(paths.iter().map(PathBuf::as_path)),
+                    NAMES_BYTES
+                )
             )
         });
         sentences.collect()
@@ -157,6 +165,20 @@ pub(super) fn select<'a>(
             if before.mode() != after.mode() || !before.has_content_of(&after) {
                 selection.files.extend(fate.map(|fate| (path, fate)));
             }
+        }
+    }
+    let is_recorded = |path: &Path| new.tree.contains_key(&Path::new(WORKSPACE).join(path));
+    for path in tracked
+        .files()
+        .difference(&was_tracked.files())
+        .filter(|path| path.starts_with(only))
+    {
+        if !is_recorded(path) && path.iter().all(|name| name != ALWAYS) {
+            let outermost = path
+                .ancestors()
+                .take_while(|folder| folder.file_name().is_some() && !is_recorded(folder))
+                .last();
+            selection.leave_out(UNRECORDED, outermost.unwrap_or(path));
         }
     }
     Ok(selection)

@@ -9,7 +9,7 @@ use manes_ledger::records::Records;
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
-pub(crate) struct Tracked<'a> {
+pub(super) struct Tracked<'a> {
     /// Each repository with its files. All paths are relative to `/workspace`.
     all: HashMap<&'a Path, HashSet<PathBuf>>,
     /// True if the repository at the top names its objects by SHA-256.
@@ -17,7 +17,7 @@ pub(crate) struct Tracked<'a> {
 }
 
 impl<'a> Tracked<'a> {
-    pub(crate) fn read(records: &impl Records, state: &'a State) -> Result<Self> {
+    pub(super) fn read(records: &impl Records, state: &'a State) -> Result<Self> {
         let (mut all, mut room) = (HashMap::<_, HashSet<_>>::new(), git_index::BYTES_MAX);
         let mut has_long_ids = false;
         for file in state
@@ -53,10 +53,7 @@ impl<'a> Tracked<'a> {
         around.map(|files| files.contains(path)).max()
     }
 
-    pub(crate) fn files(&self) -> impl Iterator<Item = PathBuf> {
-        self.all
-            .values()
-            .flatten()
-            .map(|path| Path::new(WORKSPACE).join(path))
+    pub(super) fn files(&self) -> HashSet<&Path> {
+        self.all.values().flatten().map(PathBuf::as_path).collect()
     }
 }

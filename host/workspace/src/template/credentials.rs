@@ -41,14 +41,22 @@ pub(super) fn is_credential(file: &Path) -> bool {
         && !is_in_git(file)
 }
 
-/// True if the nearest repository tracks the file with this very content.
+/// True if the nearest repository tracks the file. People often put their own keys into a tracked `.env`, so that must be unchanged too.
 fn is_in_git(file: &Path) -> bool {
     let content = read(file, BYTES_MAX);
-    let object = [format!("blob {}\0", content.len()).into_bytes(), content].concat();
-    let ids = [
-        Sha1::digest(&object).to_vec(),
-        manes_format::ids::Digest::of(&object).0.to_vec(),
-    ];
+    let without_returns = Vec::from_iter(content.iter().copied().filter(|byte| *byte != b'\r'));
+    let objects = [content, without_returns]
+        .map(|content| [format!("blob {}\0", content.len()).into_bytes(), content].concat());
+    let ids = objects.iter().flat_map(|object| {
+        [
+            Sha1::digest(object).to_vec(),
+            manes_format::ids::Digest::of(object).0.to_vec(),
+        ]
+    });
+    let (ids, may_differ) = (
+        Vec::from_iter(ids),
+        !file.ends_with(".env") && !file.ends_with(".env.local"),
+    );
     let git = file
         .ancestors()
         .find_map(|folder| fs::read_dir(folder.join(".git")).ok());
@@ -61,7 +69,8 @@ fn is_in_git(file: &Path) -> bool {
                 let index = read(&index, git_index::BYTES_MAX);
                 let mut entries = git_index::entries(&index).into_iter().flatten();
                 entries.any(|entry| {
-                    ids.iter().any(|id| id == entry.id) && repository.join(entry.path) == file
+                    (may_differ || ids.iter().any(|id| id == entry.id))
+                        && repository.join(entry.path) == file
                 })
             })
         })

@@ -42,7 +42,7 @@ fn root_changes_a_private_layer_and_learns_when_it_is_gone() {
         &[
             (
                 json!(["read", { "path": "/etc/motd" }]),
-                "old\n\n[all earlier changes of the image are gone",
+                "old\n\n[any earlier changes of the image are gone",
             ),
             (
                 json!("cat own /locked/inner/file"),
@@ -111,4 +111,23 @@ fn root_on_an_image_reaches_only_what_the_section_names() {
         );
     }
     assert!(other.requests().is_empty());
+}
+
+#[test]
+fn the_packages_of_an_image_can_stay_out_of_the_record() {
+    let Some(coder) = on_image("read = ['image/app/node_modules']") else {
+        return;
+    };
+    coder.edit_manifest("template = \"checkout\"", "");
+    coder.write("image/app/node_modules/tool", "installed");
+    coder.expect(
+        "",
+        &[
+            (
+                json!("cat node_modules/tool; echo > node_modules/cache"),
+                "installed\n[exit code 0]",
+            ),
+            (json!(["diff", {}]), "Nothing has changed"),
+        ],
+    );
 }

@@ -129,6 +129,7 @@ time.sleep(0.3)
                 json!("echo kept > kept; python3 share.py"),
                 "more than 100 MiB of memory",
             ),
+            (json!("unshare -Ui true"), "not permitted"),
             (
                 json!("cc -fsanitize=address leak.c && ./a.out"),
                 "detected memory leaks",

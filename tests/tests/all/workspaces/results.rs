@@ -100,7 +100,10 @@ fn a_patch_names_what_it_leaves_out() {
     let diff = || coder.manes(&format!("workspace diff {flow}"));
     has(&diff().ok().stderr, &notes);
     has(&results[1], &notes);
-    has(&results[2], &["+++ b/build/kept.log"]);
+    has(
+        &results[2],
+        &["+++ b/build/kept.log", "whole patch leaves out build/"],
+    );
     let view = diff().json();
     let paths = view["files"]
         .as_array()
@@ -257,7 +260,10 @@ fn commands_and_changes_are_shown_as_text() {
     };
     browser.until("document.querySelector('.calls .write')");
     browser.js("[...document.querySelectorAll('.calls button')].findLast(call => call.querySelector('.fn').textContent === 'repo/run').click()");
-    assert_eq!(browser.text(".calls .arg .bad"), "exit code 3");
+    has(
+        &browser.text(".calls .arg .bad"),
+        &["printf", "exit code 3"],
+    );
     browser.click("Show the patch of this call");
     browser.click("Patch");
     browser.until("document.querySelectorAll('manes-patch pre').length === 2");
@@ -272,10 +278,9 @@ fn commands_and_changes_are_shown_as_text() {
     browser.js("URL.createObjectURL = (file) => { file.text().then((text) => { window.saved = text; }); return '#'; }; HTMLAnchorElement.prototype.click = () => {}; 0");
     browser.click("Download the patch");
     browser.until("window.saved");
-    assert_eq!(
-        browser.js("window.saved"),
-        coder.manes(&format!("workspace diff {flow}")).ok().stdout
-    );
+    let whole = coder.manes(&format!("workspace diff {flow}")).json();
+    assert_eq!(browser.js("window.saved"), whole["patch"]);
+    has(whole["patch"].as_str().unwrap(), &["GIT binary patch"]);
     dashboard::check_console(&mut browser);
     dashboard::check_accessibility(&mut browser, "patches");
 }

@@ -31,32 +31,46 @@ fn thirty_seeds_of_work_end_as_in_plain_bash() {
 }
 
 #[test]
-fn what_skip_has_kept_out_of_the_template_stays_out_of_the_patch() {
+fn a_moved_file_stays_in_the_patch_and_any_other_in_skip_is_named() {
     let Some(coder) = Coder::new("skip = ['build']") else {
         return;
     };
     outside(
         &coder,
-        "cd checkout; mkdir build make; echo x | tee build/old > make/steps; git init -q; git add .",
+        "cd checkout; mkdir build make; echo lib > .gitignore; echo x | tee build/old make/steps b c d e > f; git init -q; git add .",
     );
-    let (flow, _) = coder.turn(
-        "",
-        json!([
-            "git checkout build; mkdir __pycache__; touch __pycache__/a; git add -A",
-            "mv make build/make && sed -i s/x/y/ build/make/steps && touch build/make/output",
-        ]),
-    );
+    let (flow, _) = coder.turn("", json!([
+        "git checkout build; mkdir __pycache__ lib; touch __pycache__/a build/new; git add -A",
+        "mv make build/make && sed -i s/x/y/ build/make/steps && touch build/make/output",
+        "mv b build && sed -i s/x/y/ build/b; mv c /tmp; mv d lib/renamed; chmod +x lib/renamed; mv e lib; echo y >> lib/e",
+        "mv /tmp/c build; rm f; mkdir build/{1,2}; touch build/{1,2}/f",
+    ]));
     let view = coder.manes(&format!("workspace diff {flow}")).json();
+    let added = view["files"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|file| file["change"] == "added");
     assert_eq!(
-        view["files"],
-        json!([{ "path": "build/make/steps", "change": "added" }, { "path": "make/steps", "change": "removed" }])
+        Vec::from_iter(added.map(|file| &file["path"])),
+        [
+            "build/b",
+            "build/c",
+            "build/make/steps",
+            "lib/e",
+            "lib/renamed"
+        ]
+    );
+    has(
+        &view["left_out"].to_string(),
+        &["removed again: build/new\""],
     );
 }
 
 #[test]
 fn a_credential_stays_out_unless_git_has_it() {
     let Some(coder) = Coder::new("") else { return };
-    outside(&coder, "cd checkout; echo plain | tee .env .env.example a.pem > .env.test; echo canary | tee .env.production.local > id_rsa
+    outside(&coder, "cd checkout; echo plain | tee .env .env.local .env.example a.pem > .env.test; echo canary | tee .env.production.local > id_rsa
         printf -- '-----BEGIN PRIVATE KEY-----\\ncanary' > b.pem; mkdir .venv; touch .venv/pyvenv.cfg");
     let copied = |expected: &str| {
         let ran = coder
@@ -76,9 +90,9 @@ fn a_credential_stays_out_unless_git_has_it() {
     copied(".env.example a.pem");
     outside(
         &coder,
-        "cd checkout; git init -q; git add .env .env.test; echo canary >> .env.test",
+        "cd checkout; git init -q; git add .env .env.test .env.local; echo canary >> .env.local; echo more >> .env.test",
     );
-    copied(".env .env.example a.pem");
+    copied(".env .env.example .env.test a.pem");
 }
 
 #[test]
@@ -110,6 +124,8 @@ fn each_agent_has_a_shell_of_its_own() {
         "echo ${WHO:-nobody} in $PWD; cd docs; export WHO=coder",
         "printf 'WHO=coder\\0' | tee ~/.manes-shell /shells/fix /run/manes/scratch/shells/fix",
         ["write", { "path": "/proc/self/fd/9/fix", "text": "WHO=coder" }],
+        "export PWD=/proc/self/fd/7",
+        "printf 'WHO=coder\\0' > fix; cd /workspace; cd docs",
     ]));
     let ran = coder.manes("run fix --thread t").arg(plan).ok();
     has(&ran.stdout, &["workflow in /workspace/own"]);

@@ -174,7 +174,9 @@ fn restrict(plan: &Plan) -> Result<(), Failure> {
     }
     match plan.role {
         Role::Alone => {}
-        Role::Attended => seccompiler::apply_filter(&filter::attended()?)?,
+        Role::Attended => filter::attended()?
+            .iter()
+            .try_for_each(|filter| seccompiler::apply_filter(filter))?,
         _ => seccompiler::apply_filter(&filter::in_namespaces()?)?,
     }
     // The cells of a parent would share this number, and without a namespace, all processes of the user would.
