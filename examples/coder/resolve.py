@@ -12,25 +12,29 @@ from pathlib import Path
 WORKFLOW = """
 [workflow.task]
 answer = "check"
-steps = [{{ do = "coder" }}, {{ name = "check", do = "repo/run", input = {{ command = {command} }} }}]
+steps = [
+  {{ do = "coder" }},
+  {{ name = "unpack", do = "repo/run", input = {{ command = {unpack} }}, until = "exit_code = 0", times = 1 }},
+  {{ name = "check", do = "repo/run", input = {{ command = "/tmp/check/run.sh" }} }},
+]
 
 [workspace.repo]
 """
 
 
-def check_command(folder: Path) -> str:
-    """The check arrives only after the coder has finished, so the coder can neither read nor change it."""
+def unpack_command(folder: Path) -> str:
+    """The check arrives only after the coder's turn, so its model does not read it."""
     packed = io.BytesIO()
-    with tarfile.open(fileobj=packed, mode="w:gz") as archive:
+    with tarfile.open(fileobj=packed, mode="w:gz", dereference=True) as archive:
         archive.add(folder, ".")
     unpack = f"base64 -d <<< {base64.b64encode(packed.getvalue()).decode()} | tar -xzo -C /tmp/check"
-    return f"rm -rf /tmp/check && mkdir /tmp/check && {unpack} && bash /tmp/check/run.sh"
+    return f"rm -rf /tmp/check && mkdir /tmp/check && {unpack} && chmod +x /tmp/check/run.sh"
 
 
 def manifest(task: Path) -> str:
-    text = Path("tasks.toml").read_text() + WORKFLOW.format(command=json.dumps(check_command(task / "check")))
+    text = Path("tasks.toml").read_text() + WORKFLOW.format(unpack=json.dumps(unpack_command(task / "check")))
     for key, name in [("template", "files"), ("image", "image")]:
-        if (task / name).exists():
+        if (task / name).exists() or (task / name).is_symlink():
             text += f"{key} = {json.dumps(str((task / name).resolve()), ensure_ascii=False)}\n"
     more = task / "workspace.toml"
     return text + (more.read_text() if more.exists() else "")
@@ -43,19 +47,26 @@ def outcome(task: Path) -> str:
         file.write(manifest(task))
         file.flush()
         options = ["--manifest", file.name, "--ledger", f"runs/{task.name}", "--json", "--timeout", "7200"]
-        command = ["manes", "run", *options, "task", json.dumps((task / "task.md").read_text())]
-        run = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=False)
+        command = ["manes", "run", *options, "task", "-"]
+        message = json.dumps((task / "task.md").read_text()).encode()
+        run = subprocess.run(command, input=message, stdout=subprocess.PIPE, check=False)
     if run.returncode:
         return f"error: manes has exited with {run.returncode}"
     flow = json.loads(run.stdout)
-    verdict = "resolved" if json.loads(flow["results"][-1]["data"])["exit_code"] == 0 else "not resolved"
+    check = json.loads(flow["results"][-1]["data"])
+    verdict = "resolved" if check["exit_code"] == 0 else "not resolved"
+    if check["stopped"]:
+        verdict += f", because the check has reached {check['stopped']}"
     return f"{verdict} (flow {flow['flow'][:8]})"
 
 
 def main(folder: Path) -> int:
     outcomes: list[str] = []
     for task in sorted(path for path in folder.iterdir() if path.is_dir()):
-        outcomes.append(outcome(task))
+        try:
+            outcomes.append(outcome(task))
+        except (OSError, UnicodeError) as error:
+            outcomes.append(f"error: {error}")
         print(f"{task.name}: {outcomes[-1]}", flush=True)
     print(f"resolved {sum(text.startswith('resolved') for text in outcomes)} of {len(outcomes)}")
     return int(not outcomes or any(text.startswith("error") for text in outcomes))
