@@ -216,9 +216,10 @@ async fn start(
     lasting: Option<LastingParts>,
     project: HostProject,
 ) -> anyhow::Result<Host> {
-    let wasm = lasting
-        .as_ref()
-        .map_or_else(wasm, |lasting| Ok(lasting.wasm.clone()))?;
+    let wasm = lasting.as_ref().map_or_else(
+        || manes_wiring::engine(&paths::home()?, WasmEngine::without_pool),
+        |lasting| Ok(lasting.wasm.clone()),
+    )?;
     let providers = lasting
         .as_ref()
         .map_or_else(|| providers(&wasm), |lasting| lasting.providers.clone());

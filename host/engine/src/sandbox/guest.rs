@@ -11,13 +11,14 @@ use crate::limits::{
     Limits,
 };
 use crate::sandbox::component::CompiledComponent;
+use crate::sandbox::engine::Interruptible;
 use crate::sandbox::idle::Idle;
 use crate::sandbox::memory::{self, GuestMemory};
 use crate::sandbox::start::Start;
 use crate::sandbox::store_data::StoreData;
 use manes_system::Clock;
 use wasmtime::component::Instance;
-use wasmtime::{CallHook, Result, Store};
+use wasmtime::{CallHook, Result, Store, UpdateDeadline};
 
 /// The maximum fuel for instantiation. Language runtimes initialise themselves in this step.
 pub(super) const INSTANTIATE_FUEL: u64 = FUEL_PER_SECOND;
@@ -101,7 +102,12 @@ pub fn enable_interruption<T: 'static>(store: &mut Store<T>, clock: &dyn Clock) 
         return store.fuel_async_yield_interval(Some(FUEL_YIELD_INTERVAL));
     }
     store.set_epoch_deadline(1);
-    store.epoch_deadline_async_yield_and_update(1);
+    // The store owns this closure, and so keeps the epochs going.
+    let interruptible = Interruptible::new();
+    store.epoch_deadline_callback(move |_| {
+        let _kept = &interruptible;
+        Ok(UpdateDeadline::Yield(1))
+    });
     Ok(())
 }
 

@@ -9,5 +9,6 @@
 
 mod defects;
 mod each;
+mod idle;
 mod memory;
 mod neighbours;

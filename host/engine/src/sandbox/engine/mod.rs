@@ -4,8 +4,8 @@
 //! and fuel. Every feature that could make two runs differ is off: variable NaN bits, relaxed SIMD,
 //! threads, garbage collection.
 //!
-//! Guests are interrupted by epochs. A thread advances the engine's epoch every millisecond, and a
-//! guest that notices the change lets other guests run. This does not change any result. Fuel only
+//! Guests are interrupted by epochs. A thread advances the engine's epoch every millisecond while
+//! instances exist, and a guest that notices the change lets other guests run. This does not change any result. Fuel only
 //! measures how much a guest computed.
 //!
 //! Fuel is set after the instance is created, and is compared only between equal engines. If the host ended an
@@ -22,6 +22,7 @@
 //! would change the fuel and slow down every import.
 
 mod compile;
+mod epochs;
 mod interpreter;
 pub mod lines;
 mod load_error;
@@ -30,6 +31,7 @@ pub mod wasi3;
 
 pub(crate) use compile::compile;
 pub use compile::{CompileLimits, Compiler, serve, serve_composing};
+pub(crate) use epochs::Interruptible;
 pub(crate) use interpreter::{Interpreter, MainMemory};
 pub use load_error::{COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX};
 pub(crate) use structure::components_with_code;
@@ -45,18 +47,13 @@ use std::hash::{Hash as _, Hasher};
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
-use std::thread;
-use std::time::Duration;
 use thiserror::Error;
 use wasmtime::component::Component;
 use wasmtime::{
-    Cache, CacheConfig, CacheStore, Config, Enabled, Engine, EngineWeak,
-    InstanceAllocationStrategy, PoolingAllocationConfig,
+    Cache, CacheConfig, CacheStore, Config, Enabled, Engine, InstanceAllocationStrategy,
+    PoolingAllocationConfig,
 };
 
-/// The time that a guest computes before other guests run. A switch takes about a microsecond. With
-/// many running guests, each one waits for the turns of all others.
-const EPOCH: Duration = Duration::from_millis(1);
 /// The number of live instances in the pool of a host: for the attempts that run, and for those that wait.
 const POOL_INSTANCES: u32 = WORKING_INSTANCES + 4096;
 /// The same number for commands that run one attempt at a time. Creating and freeing a large pool
@@ -106,7 +103,7 @@ pub struct WasmEngine {
 }
 
 /// An engine that is created on first use, with its settings and the size of its pool.
-struct LazyEngine(OnceLock<Result<Engine, String>>, Config, u32);
+struct LazyEngine(OnceLock<Result<Engine, String>>, Config, Option<u32>);
 
 impl std::fmt::Debug for WasmEngine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -123,7 +120,16 @@ impl WasmEngine {
     /// # Errors
     /// Fails if wasmtime refuses the configuration, the machine or the cache folder.
     pub fn new(cache: Option<&Path>) -> Result<Self, EngineError> {
-        Self::with_room(cache, POOL_INSTANCES, None)
+        Self::with_room(cache, Some(POOL_INSTANCES), None)
+    }
+
+    /// Creates an engine for a host that ends with its command. It has the same room, but maps each instance on demand,
+    /// because creating the pool takes longer than a short flow.
+    ///
+    /// # Errors
+    /// As for [`WasmEngine::new`].
+    pub fn without_pool(cache: Option<&Path>) -> Result<Self, EngineError> {
+        Self::with_room(cache, None, None)
     }
 
     /// Creates an engine for a command that runs at most one attempt at a time.
@@ -131,7 +137,7 @@ impl WasmEngine {
     /// # Errors
     /// As for [`WasmEngine::new`].
     pub fn with_small_pool(cache: Option<&Path>) -> Result<Self, EngineError> {
-        Self::with_room(cache, SMALL_POOL_INSTANCES, None)
+        Self::with_room(cache, Some(SMALL_POOL_INSTANCES), None)
     }
 
     /// Creates an engine for the process that compiles. `functions` has the compiled functions of earlier components.
@@ -139,12 +145,12 @@ impl WasmEngine {
         cache: &Path,
         functions: Option<Arc<dyn CacheStore>>,
     ) -> Result<Self, EngineError> {
-        Self::with_room(Some(cache), SMALL_POOL_INSTANCES, functions)
+        Self::with_room(Some(cache), Some(SMALL_POOL_INSTANCES), functions)
     }
 
     fn with_room(
         cache: Option<&Path>,
-        instances: u32,
+        instances: Option<u32>,
         functions: Option<Arc<dyn CacheStore>>,
     ) -> Result<Self, EngineError> {
         let failed = |source| EngineError { source };
@@ -160,14 +166,14 @@ impl WasmEngine {
         avoid_rare_instructions(&mut config);
         let for_images = Engine::new(&config).map_err(failed)?;
         let fingerprint = fingerprint(&engine, &[]);
-        advance_epochs(&[&engine, &for_images]).map_err(|source| failed(source.into()))?;
+        epochs::advance(&[&engine, &for_images]).map_err(|source| failed(source.into()))?;
         Ok(Self {
             engine,
             for_images,
             for_tasks: Arc::new(LazyEngine(OnceLock::new(), for_tasks, instances)),
             cache: cache.map(Arc::from),
             fingerprint,
-            quotas: Quotas::of_process(instances),
+            quotas: Quotas::of_process(instances.unwrap_or(POOL_INSTANCES)),
             compiler: Compiler::InProcess,
             shared: Arc::default(),
             starts: Arc::default(),
@@ -202,7 +208,7 @@ impl WasmEngine {
         let LazyEngine(engine, config, instances) = &*self.for_tasks;
         let create = || {
             let engine = pooled(config, *instances).map_err(|error| format!("{error:#}"))?;
-            advance_epochs(&[&engine]).map_err(|error| error.to_string())?;
+            epochs::advance(&[&engine]).map_err(|error| error.to_string())?;
             Ok(engine)
         };
         match split_from {
@@ -235,7 +241,10 @@ impl WasmEngine {
     }
 }
 
-fn pooled(config: &Config, instances: u32) -> wasmtime::Result<Engine> {
+fn pooled(config: &Config, instances: Option<u32>) -> wasmtime::Result<Engine> {
+    let Some(instances) = instances else {
+        return Engine::new(config);
+    };
     let mut pooled = config.clone();
     pooled.allocation_strategy(InstanceAllocationStrategy::Pooling(pool(instances)));
     // Otherwise each stack of the pool keeps all pages that a deep recursion has used.
@@ -256,26 +265,6 @@ fn avoid_rare_instructions(config: &mut Config) {
             }
         }
     }
-}
-
-/// Starts the thread that advances the epochs of the engines. The thread ends with the last one.
-fn advance_epochs(engines: &[&Engine]) -> std::io::Result<()> {
-    let engines = Vec::from_iter(engines.iter().map(|engine| engine.weak()));
-    let advance = move || {
-        while engines
-            .iter()
-            .filter_map(EngineWeak::upgrade)
-            .inspect(Engine::increment_epoch)
-            .count()
-            > 0
-        {
-            thread::sleep(EPOCH);
-        }
-    };
-    thread::Builder::new()
-        .name("manes-epochs".to_owned())
-        .spawn(advance)
-        .map(drop)
 }
 
 fn config(
