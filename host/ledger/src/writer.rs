@@ -189,9 +189,13 @@ impl LedgerWriter {
             WriterMessage::Append(first) => {
                 let is_placed = first.placed.is_some();
                 let group = gather(first, messages, next);
-                let flows = group
-                    .iter()
-                    .filter_map(|batch| batch.records.first()?.decoded()?.flow);
+                let flows = group.iter().filter_map(|batch| {
+                    let last = batch.records.last()?.decoded()?;
+                    Some((
+                        batch.records.first()?.decoded()?.flow?,
+                        last.kind() == manes_format::record::RecordKind::End,
+                    ))
+                });
                 self.pace.begin_block(self.clock.monotonic_ns(), flows);
                 if is_placed {
                     self.write_placed(group)

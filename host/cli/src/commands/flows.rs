@@ -133,7 +133,7 @@ async fn find(global: &Global, query: FlowsQuery) -> anyhow::Result<Vec<FlowSumm
     let search = FlowSearch::new(&query).map_err(|why| usage(format!("--{why}")))?;
     let has_names = query.user.is_some() || query.thread.is_some();
     // A running host has the index open. This process would first have to verify the latest blocks.
-    if (has_names || search.is_exhaustive())
+    if (has_names || query.last.is_some() || search.is_exhaustive())
         && let Some((host, _)) = HostClient::find_here(global).await?
     {
         return ask(&host, query).await;
