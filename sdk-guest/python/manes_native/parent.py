@@ -11,7 +11,7 @@ import socket
 import traceback
 from typing import NoReturn
 
-from manes_native import heritage
+from manes_native import heritage, sharing
 
 #: The flags of ``unshare`` for users, mounts, processes, the network and IPC.
 _NAMESPACES = 0x10000000 | 0x00020000 | 0x20000000 | 0x40000000 | 0x08000000
@@ -39,7 +39,9 @@ def serve(runner: str) -> int:
     with open(os.devnull) as nothing:
         os.dup2(nothing.fileno(), 0)
     signal.signal(signal.SIGCHLD, _reap)
+    sharing.make_immortal()
     gc.freeze()
+    sharing.fill_free_blocks()
     # Some libraries start a thread after each fork, and `unshare` refuses a process with threads.
     with heritage.postponing_threads():
         descriptors = _fork_for_packets(control)
