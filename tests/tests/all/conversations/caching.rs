@@ -178,3 +178,21 @@ fn a_flow_shows_its_cached_share_and_its_case_ignores_how_the_thread_is_stored()
     std::fs::write(&case, text.replace("question", "older")).unwrap();
     manes(&desk, "test").ok();
 }
+
+#[test]
+fn the_doctor_suggests_steps_until_a_role_has_them() {
+    let model = Mock::new(|_| Reply::say("Hello"));
+    for (keys, is_suggested) in [
+        ("", true),
+        ("history_steps = true", false),
+        ("history_kib = 0", false),
+    ] {
+        let desk = clerk(&[keys, &model.section("")]);
+        let said = manes(&desk, "doctor").run().stdout;
+        assert_eq!(
+            said.contains("long threads of clerk"),
+            is_suggested,
+            "{said}"
+        );
+    }
+}
