@@ -11,7 +11,7 @@ const LIMIT_MAX: u32 = 1 << 20;
 /// The kernel allows a sandbox twice as many threads.
 const PROCESSES_MAX: u32 = 2048;
 /// The folders that each sandbox mounts itself.
-const TAKEN: [&str; 6] = ["/dev", HOME, "/proc", "/run/manes", "/sys", "/tmp"];
+const TAKEN: &str = "/dev /proc /run/manes /sys /tmp";
 /// The copy must not hide these. Without an image, they are read-only, so it cannot lie inside of them either.
 const OF_MACHINE: &str = "/bin /etc /lib /lib64 /sbin /usr/bin /usr/include /usr/lib /usr/lib64 /usr/libexec /usr/local /usr/sbin /usr/share";
 
@@ -138,7 +138,12 @@ impl WorkspaceSection {
         let overlaps = |other: &&str| {
             Path::new(place).starts_with(other) || Path::new(other).starts_with(place)
         };
-        match TAKEN.into_iter().chain(of_machine).find(overlaps) {
+        match TAKEN
+            .split(' ')
+            .chain([HOME])
+            .chain(of_machine)
+            .find(overlaps)
+        {
             Some(other) => Err(format!(
                 "a sandbox needs {other} for itself; choose a place such as \"/app\""
             )),

@@ -34,11 +34,11 @@ pub trait Inside {
     /// It cannot be created.
     fn folder(&self, path: &str) -> io::Result<OwnedFd>;
 
-    /// Starts a command without any privileges. The result becomes readable when the command has ended.
+    /// Starts a command in an open folder, without any privileges on the machine. The result becomes readable when the command has ended.
     ///
     /// # Errors
     /// It cannot be started.
-    fn start(&mut self, command: Command) -> io::Result<OwnedFd>;
+    fn start(&mut self, command: Command, folder: OwnedFd) -> io::Result<OwnedFd>;
 
     /// Removes the processes that have ended, and returns the status of the last command if it is among them.
     fn reap(&mut self) -> Option<ExitStatus>;

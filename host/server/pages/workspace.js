@@ -17,6 +17,7 @@ const FILES_MAX = 1000;
 const MARKS = { '+': 'added', '-': 'removed', ' ': '', '@': 'dim', '\\': 'dim' };
 
 /** The sequences with which programs set colours, move the cursor and name the window (ECMA-48). */
+// oxlint-disable-next-line no-control-regex
 const ESCAPES = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b\n]*(?:\x07|\x1b\\)|[ -/]*[0-~])/g;
 
 /** Output without escape codes. Text that a terminal would overwrite stays, in a line of its own. @param {string} output */

@@ -61,6 +61,7 @@ pub fn attend(
         limits,
         skip,
         place,
+        departed,
         heir,
     } = channel.receive()?;
     let (skip, place) = (
@@ -75,7 +76,7 @@ pub fn attend(
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o022));
     let mut tracker = restore(&mut channel, &roots)?;
     let copy = inside.folder(WORKSPACE)?;
-    let mut source = Source::new(skip, copy.as_fd());
+    let mut source = Source::new(skip, copy.as_fd(), departed);
     let variables = Variables::new(variables, place, inside.folder(SHELLS)?, heir);
     let mut shell = Shell::new(variables, limits, (place, copy.as_fd()));
     loop {

@@ -9,7 +9,7 @@ use crate::sandbox::Sandbox;
 use crate::seats::{Running, Seats};
 use crate::site::Site;
 use crate::tools::Request;
-use crate::tree::OLD_SHELL;
+use crate::tree::{OLD_SHELL, WORKSPACE};
 use crate::wire::{Action, Done, Order, Ran, Report, Setup, Stop, mib};
 use manes_engine::journal::RootEvent;
 use manes_engine::provider::GuestContext;
@@ -181,6 +181,13 @@ impl Call {
             let author = state.author(&self.ledger, OLD_SHELL)?;
             setup.heir = author.or_else(|| Some(self.guest.journal.subject().agent.clone()));
         }
+        let outside = state
+            .origins
+            .iter()
+            .filter(|(path, origin)| origin.starts_with(WORKSPACE) && !path.starts_with(WORKSPACE));
+        setup
+            .departed
+            .extend(outside.filter_map(|(path, _)| Some(path.file_name()?.to_owned())));
         Ok(setup)
     }
 

@@ -65,6 +65,7 @@ impl Site {
             limits: self.section.limits,
             skip: self.section.skip.clone(),
             place: self.section.place().to_owned(),
+            departed: Vec::new(),
             heir: None,
         }
     }

@@ -9,6 +9,7 @@ use crate::scan::{Found, Rules, ScanError, Tracker};
 use crate::skip::Skip;
 use crate::tree::WORKSPACE;
 use crate::wire::mib;
+use credentials::Verdict;
 use manes_engine::provider::GrantedFolder;
 use manes_ledger::Ledger;
 use manes_manifest::{Manifest, WorkspaceSection};
@@ -137,7 +138,11 @@ impl Template {
         if let Some(is_skipped) = self.skip.verdict(path, is_folder) {
             return is_skipped;
         }
-        if !is_folder && credentials::is_credential(&real) {
+        let verdict = (!is_folder).then(|| credentials::judge(&real));
+        if let Some(Verdict::Changed) = verdict {
+            tracing::warn!(target: "manes::manifest", "[workspace.{name}]: {file} has changes that git lacks, and the ledger keeps them for good; add \"{file}\" to `skip` if they are credentials, or else \"!{file}\"");
+        }
+        if let Some(Verdict::Credential) = verdict {
             tracing::warn!(target: "manes::manifest", "[workspace.{name}]: {file} is not copied, because the ledger would keep its credentials for good; add \"{file}\" to `skip`, or \"!{file}\" to copy it");
             return true;
         }

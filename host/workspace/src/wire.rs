@@ -9,6 +9,7 @@ use bytes::Bytes;
 use manes_manifest::WorkspaceLimits;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
 use std::io;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -17,6 +18,8 @@ pub(crate) struct Setup {
     pub(crate) skip: Vec<String>,
     /// Where commands find the copy.
     pub(crate) place: String,
+    /// The names of the files that were moved out of the copy.
+    pub(crate) departed: Vec<OsString>,
     /// The agent that continues the [shell of version 0.5.0](crate::tree::OLD_SHELL).
     pub(crate) heir: Option<String>,
 }

@@ -13,9 +13,12 @@ pub(super) fn edit(path: &Path, old: &str, new: &str) -> io::Result<String> {
 /// The new content, and the line at which the change begins.
 fn replaced(content: &[u8], old: &str, new: &str) -> Result<(Vec<u8>, usize), String> {
     check_encoding(content, new)?;
-    // Models write line feeds, also for a file from Windows. Only a change of nothing but line ends, or of a lone carriage return, means exact bytes.
+    // Models write line feeds, also for a file from Windows. Texts with carriage returns mean exact bytes, unless `new` has merely forgotten them.
     let [plain_old, plain_new] = [old, new].map(|text| text.replace("\r\n", "\n"));
-    let is_plain = old.contains('\r') && plain_old != plain_new && !plain_old.contains('\r');
+    let is_plain = old.contains('\r')
+        && new.matches('\n').count() > new.matches("\r\n").count()
+        && plain_old != plain_new
+        && !plain_old.contains('\r');
     let (old, new) = if is_plain {
         (&*plain_old, &*plain_new)
     } else {

@@ -9,7 +9,7 @@ use manes_process::Inside;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read as _};
-use std::os::fd::{AsFd as _, AsRawFd as _, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
@@ -98,9 +98,9 @@ impl<'a> Shell<'a> {
         input.write_all_at(command.as_bytes(), 0)?;
         let (pipe, written) = io::pipe()?;
         rustix::io::ioctl_fionbio(&pipe, true)?;
-        let (bash, _folder) = self.bash(agent, &input, written)?;
+        let (bash, folder) = self.bash(agent, &input, written)?;
         inside.resume();
-        let ended = inside.start(bash)?;
+        let ended = inside.start(bash, folder)?;
 
         let (mut pipe, mut output) = (Some(pipe), Output::default());
         let (began, mut checked) = (Instant::now(), Instant::now());
@@ -191,7 +191,6 @@ impl<'a> Shell<'a> {
         })?;
         let mut bash = Command::new("/bin/bash");
         bash.args(["-c", SCRIPT, "bash"])
-            .current_dir(format!("/proc/self/fd/{}", open.as_raw_fd()))
             .env_clear()
             .envs(variables);
         bash.stdin(input.try_clone()?)

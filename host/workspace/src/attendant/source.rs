@@ -1,13 +1,14 @@
 //! Keeps a file in the record when a command moves it to a place that `skip` covers. A patch would otherwise only delete it.
 
-use crate::scan::{Found, Rules, ScanError, Tracker};
+use crate::scan::{self, Found, Rules, ScanError, Tracker};
 use crate::skip::{ALWAYS, Skip};
 use crate::tree::{Fate, WORKSPACE};
+use rustix::fs::{Dir, OFlags};
 use rustix::time::{ClockId, clock_gettime};
 use std::collections::{HashMap, HashSet};
 use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::os::fd::{AsRawFd as _, BorrowedFd};
+use std::os::fd::BorrowedFd;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -34,12 +35,12 @@ fn is_own(path: &Path) -> bool {
 }
 
 impl<'a> Source<'a> {
-    pub(super) fn new(skip: Skip, copy: BorrowedFd<'a>) -> Self {
+    pub(super) fn new(skip: Skip, copy: BorrowedFd<'a>, departed: Vec<OsString>) -> Self {
         Self {
             skip,
             copy,
             absent: HashSet::new(),
-            departed: HashSet::new(),
+            departed: HashSet::from_iter(departed),
             scanned: now(),
         }
     }
@@ -117,16 +118,20 @@ impl<'a> Source<'a> {
         );
         let mut moved = Vec::new();
         while let Some(path) = open.pop() {
-            let mut real = PathBuf::from(format!("/proc/self/fd/{}", self.copy.as_raw_fd()));
-            real.extend(path.strip_prefix(WORKSPACE));
-            let Ok(entry) = real.symlink_metadata() else {
+            let own = path.strip_prefix(WORKSPACE).unwrap_or(&path);
+            let Ok(entry) =
+                scan::open(self.copy, own, OFlags::PATH).and_then(|file| file.metadata())
+            else {
                 continue;
             };
-            if entry.is_dir() {
-                let inner = fs::read_dir(real).into_iter().flatten().flatten();
+            if entry.is_dir()
+                && let Ok(folder) = scan::open(self.copy, own, OFlags::DIRECTORY)
+            {
+                let inner = Dir::new(folder).into_iter().flatten().map_while(Result::ok);
+                let inner = inner.filter(|inner| ![c".", c".."].contains(&inner.file_name()));
                 open.extend(
                     inner
-                        .map(|inner| path.join(inner.file_name()))
+                        .map(|inner| path.join(OsStr::from_bytes(inner.file_name().to_bytes())))
                         .filter(|inner| is_own(inner)),
                 );
             }

@@ -2,15 +2,19 @@
 
 use super::step::{Step, content, record};
 use crate::error::{Result, WorkspaceError};
-use crate::tree::{Change, Node, Tree};
+use crate::tree::{Change, Node, Tree, WORKSPACE};
 use bytes::Bytes;
 use manes_format::cbor::Item;
 use manes_format::ids::{Digest, FlowId};
 use manes_format::record::WorkspacePart;
 use manes_ledger::RecordQuery;
 use manes_ledger::records::Records;
-use std::collections::{HashMap, VecDeque};
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::path::{Path, PathBuf};
+
+/// Among more new files with one name, none is taken for a moved one.
+const NAMESAKES_MAX: usize = 256;
 
 #[derive(Debug, Default)]
 pub struct State {
@@ -23,6 +27,8 @@ pub struct State {
     pub(crate) recorded: (Option<FlowId>, u64),
     /// The first path of each file that was moved since the template.
     pub(crate) origins: HashMap<PathBuf, PathBuf>,
+    /// The origins that only a name connects with their files.
+    pub(crate) guessed: HashSet<PathBuf>,
     /// The steps that lead to it, its own first.
     steps: Vec<u64>,
     chunks: HashMap<Digest, u64>,
@@ -96,7 +102,7 @@ impl State {
     }
 
     /// A file has moved if one step removes it, and puts the same content with the same time elsewhere. If the step has changed it too,
-    /// it is the only new file with its name.
+    /// the new file with the most similar path is a guess.
     fn follow_moves(&mut self, changes: &[Change]) {
         let mut gone = HashMap::<_, VecDeque<_>>::new();
         for (path, _) in changes
@@ -125,9 +131,27 @@ impl State {
                 None => {}
             }
         }
-        for (old, origin) in gone.into_values().flatten() {
-            if let Some([path]) = added.get(&old.file_name()).map(Vec::as_slice) {
-                self.origins.insert(path.to_path_buf(), origin);
+        let mut left = Vec::from_iter(gone.into_values().flatten());
+        // The deepest paths choose first, because they can share the most.
+        left.sort_by_key(|(old, _)| (Reverse(old.iter().count()), *old));
+        for (old, origin) in left {
+            let Some(named) = added
+                .get_mut(&old.file_name())
+                .filter(|named| named.len() <= NAMESAKES_MAX)
+            else {
+                continue;
+            };
+            let shared = |path: &Path| {
+                path.iter()
+                    .rev()
+                    .zip(old.iter().rev())
+                    .take_while(|(one, other)| one == other)
+                    .count()
+            };
+            named.sort_by_key(|path| (path.starts_with(WORKSPACE), shared(path)));
+            if let Some(path) = named.pop() {
+                self.guessed.insert(origin.clone());
+                self.origins.insert(path.to_owned(), origin);
             }
         }
     }

@@ -5,6 +5,7 @@ use crate::history::State;
 use crate::tree::{Node, WORKSPACE};
 use manes_ledger::records::Records;
 use sha1::Digest;
+use std::collections::HashSet;
 use std::io;
 use std::path::Path;
 
@@ -94,6 +95,16 @@ impl<'a, R: Records> Blob<'a, R> {
             text.extend_from_slice(&chunk);
         }
         Ok((memchr::memchr_iter(b'\n', &text).count() <= TEXT_LINES_MAX).then_some(text))
+    }
+
+    /// True if at least half of its lines are in the other text. Git recognises a renamed file in much the same way.
+    pub(super) fn resembles(&self, other: &Self) -> Result<bool> {
+        let (Some(own), Some(theirs)) = (self.text()?, other.text()?) else {
+            return Ok(self.has_content_of(other));
+        };
+        let [own, theirs] = [&own, &theirs]
+            .map(|text| HashSet::<_>::from_iter(text.split_inclusive(|byte| *byte == b'\n')));
+        Ok(own.intersection(&theirs).count() * 2 >= own.len())
     }
 
     /// The name of its object in git.

@@ -10,7 +10,7 @@ use crate::history::State;
 use crate::skip::ALWAYS;
 use crate::tree::{Fate, Node, Tree, WORKSPACE};
 use manes_ledger::records::Records;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::path::{Path, PathBuf};
 
@@ -76,7 +76,7 @@ fn moved<'a>(
     [old, new]: [&'a State; 2],
     tracked: &Tracked<'_>,
 ) -> Result<HashSet<&'a Path>> {
-    let (mut removed, mut ignored) = (HashSet::new(), Ignored::new(records, old));
+    let (mut removed, mut ignored) = (HashMap::new(), Ignored::new(records, old));
     for (whole, was) in old.tree.iter().take_while(|_| !new.origins.is_empty()) {
         if let Ok(path) = whole.strip_prefix(WORKSPACE)
             && Fate::of(Some(was), new.tree.get(whole)) == Some(Fate::Removed)
@@ -84,14 +84,19 @@ fn moved<'a>(
                 .root(path, false)?
                 .is_none_or(|root| tracked.contains(path, root) == Some(true))
         {
-            removed.insert(old.origins.get(whole).unwrap_or(whole));
+            removed.insert(old.origins.get(whole).unwrap_or(whole), path);
         }
     }
-    let moved = new
-        .origins
-        .iter()
-        .filter(|(_, origin)| removed.contains(origin));
-    Ok(moved.map(|(path, _)| &**path).collect())
+    let mut moved = HashSet::new();
+    for (whole, origin) in &new.origins {
+        if let (Some(was), Ok(path)) = (removed.get(origin), whole.strip_prefix(WORKSPACE))
+            && (!new.guessed.contains(origin)
+                || Blob::new(records, old, was).resembles(&Blob::new(records, new, path))?)
+        {
+            moved.insert(&**whole);
+        }
+    }
+    Ok(moved)
 }
 
 /// The differences at or below `only`. If that path is itself left out of the whole patch, they are shown nevertheless.

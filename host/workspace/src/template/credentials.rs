@@ -26,8 +26,24 @@ fn read(file: &Path, max: u64) -> Vec<u8> {
     content
 }
 
-/// What git has committed or staged is source, and the template contains it among git's own files anyway.
-pub(super) fn is_credential(file: &Path) -> bool {
+pub(super) enum Verdict {
+    Source,
+    /// Git tracks it, but its changes may be somebody's own keys.
+    Changed,
+    Credential,
+}
+
+pub(super) fn judge(file: &Path) -> Verdict {
+    match has_usual_name(file).then(|| is_unchanged(file)) {
+        None | Some(Some(true)) => Verdict::Source,
+        Some(Some(false)) if !file.ends_with(".env") && !file.ends_with(".env.local") => {
+            Verdict::Changed
+        }
+        Some(_) => Verdict::Credential,
+    }
+}
+
+fn has_usual_name(file: &Path) -> bool {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let is_variables = (name.starts_with(".env.") || name.ends_with(".env"))
         && !name.split('.').any(|part| SAMPLES.contains(&part));
@@ -38,11 +54,10 @@ pub(super) fn is_credential(file: &Path) -> bool {
     (is_variables || NAMES.split(' ').any(|known| known == name) || MARKED.iter().any(is_marked))
         && file.iter().all(|name| name != ".git")
         && !file.is_symlink()
-        && !is_in_git(file)
 }
 
-/// True if the nearest repository tracks the file. People often put their own keys into a tracked `.env`, so that must be unchanged too.
-fn is_in_git(file: &Path) -> bool {
+/// Whether the index of the nearest repository has this very content. `None` if git does not track the file.
+fn is_unchanged(file: &Path) -> Option<bool> {
     let content = read(file, BYTES_MAX);
     let without_returns = Vec::from_iter(content.iter().copied().filter(|byte| *byte != b'\r'));
     let objects = [content, without_returns]
@@ -53,25 +68,20 @@ fn is_in_git(file: &Path) -> bool {
             manes_format::ids::Digest::of(object).0.to_vec(),
         ]
     });
-    let (ids, may_differ) = (
-        Vec::from_iter(ids),
-        !file.ends_with(".env") && !file.ends_with(".env.local"),
-    );
+    let ids = Vec::from_iter(ids);
     let git = file
         .ancestors()
-        .find_map(|folder| fs::read_dir(folder.join(".git")).ok());
-    git.into_iter()
-        .flatten()
-        .flatten()
-        .map(|entry| entry.path())
-        .any(|index| {
-            git_index::repository(&index).is_some_and(|repository| {
-                let index = read(&index, git_index::BYTES_MAX);
-                let mut entries = git_index::entries(&index).into_iter().flatten();
-                entries.any(|entry| {
-                    (may_differ || ids.iter().any(|id| id == entry.id))
-                        && repository.join(entry.path) == file
-                })
-            })
-        })
+        .find_map(|folder| fs::read_dir(folder.join(".git")).ok())?;
+    let found = git.flatten().map(|entry| entry.path()).filter_map(|index| {
+        let (repository, index) = (
+            git_index::repository(&index)?,
+            read(&index, git_index::BYTES_MAX),
+        );
+        let entries = git_index::entries(&index)?;
+        let own = entries
+            .iter()
+            .filter(|entry| repository.join(&entry.path) == file);
+        own.map(|entry| ids.iter().any(|id| id == entry.id)).max()
+    });
+    found.max()
 }

@@ -39,12 +39,17 @@ fn a_moved_file_stays_in_the_patch_and_any_other_in_skip_is_named() {
         &coder,
         "cd checkout; mkdir build make; echo lib > .gitignore; echo x | tee build/old make/steps b c d e > f; git init -q; git add .",
     );
-    let (flow, _) = coder.turn("", json!([
+    coder.turn("--thread t", json!([
         "git checkout build; mkdir __pycache__ lib; touch __pycache__/a build/new; git add -A",
         "mv make build/make && sed -i s/x/y/ build/make/steps && touch build/make/output",
         "mv b build && sed -i s/x/y/ build/b; mv c /tmp; mv d lib/renamed; chmod +x lib/renamed; mv e lib; echo y >> lib/e",
-        "mv /tmp/c build; rm f; mkdir build/{1,2}; touch build/{1,2}/f",
     ]));
+    let (flow, _) = coder.turn(
+        "--thread t",
+        json!([
+            "mv /tmp/c build; rm f; mkdir build/{1,2}; touch build/{1,2}/f; echo other > lib/f",
+        ]),
+    );
     let view = coder.manes(&format!("workspace diff {flow}")).json();
     let added = view["files"]
         .as_array()

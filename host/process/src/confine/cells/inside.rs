@@ -112,7 +112,8 @@ impl Inside for Processes {
         Ok(File::open(folder)?.into())
     }
 
-    fn start(&mut self, mut command: Command) -> io::Result<OwnedFd> {
+    fn start(&mut self, mut command: Command, folder: OwnedFd) -> io::Result<OwnedFd> {
+        command.current_dir(format!("/proc/self/fd/{}", folder.as_raw_fd()));
         self.earlier = family()
             .into_iter()
             .flat_map(|(id, (_, session))| [id, session])
