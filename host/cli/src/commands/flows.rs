@@ -14,6 +14,8 @@ use manes_system::System;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
+const HOST_PATIENCE: Duration = Duration::from_secs(1);
+
 /// The flows that these options select, oldest first.
 pub(super) async fn selected(
     global: &Global,
@@ -133,10 +135,22 @@ async fn find(global: &Global, query: FlowsQuery) -> anyhow::Result<Vec<FlowSumm
     let search = FlowSearch::new(&query).map_err(|why| usage(format!("--{why}")))?;
     let has_names = query.user.is_some() || query.thread.is_some();
     // A running host has the index open. This process would first have to verify the latest blocks.
-    if (has_names || query.last.is_some() || search.is_exhaustive())
+    if (has_names || search.is_exhaustive())
         && let Some((host, _)) = HostClient::find_here(global).await?
     {
         return ask(&host, query).await;
+    }
+    // The last flows are only quicker that way, and people want them most when the host hangs.
+    let quick = async |query| {
+        anyhow::Ok(match HostClient::find_here(global).await? {
+            Some((host, _)) => Some(ask(&host, query).await?),
+            None => None,
+        })
+    };
+    if query.last.is_some()
+        && let Ok(Ok(Some(flows))) = tokio::time::timeout(HOST_PATIENCE, quick(query.clone())).await
+    {
+        return Ok(flows);
     }
     let reader = context::reader(global)?;
     let name = query.user.unwrap_or_default();
