@@ -7,7 +7,8 @@ import re
 import sys
 import sysconfig
 import tempfile
-from types import CodeType
+import weakref
+from types import CodeType, FunctionType, ModuleType
 
 #: The count of references that marks an object as immortal, for the versions whose layout is known.
 _IMMORTAL = {(3, 12): 0xFFFFFFFF, (3, 13): 0xFFFFFFFF, (3, 14): 3 << 30}
@@ -33,8 +34,13 @@ def make_immortal() -> None:
             left += [each.co_consts, each.co_names, each.co_name, each.co_filename]
         elif type(each) is dict:
             left += each
-    for address in found:
-        ctypes.c_uint32.from_address(address).value = count
+    kinds = {id(type(each)): type(each) for each in found.values()}
+    finalised = {key for key, kind in kinds.items() if any("__del__" in vars(base) for base in kind.__mro__)}
+    for address, each in found.items():
+        # A turn can notice the end of these: a file is closed, or an entry of a weak dictionary goes.
+        is_watched = weakref.getweakrefcount(each) and not issubclass(type(each), (type, ModuleType, FunctionType))
+        if id(type(each)) not in finalised and not is_watched:
+            ctypes.c_uint32.from_address(address).value = count
 
 
 def fill_free_blocks() -> None:
