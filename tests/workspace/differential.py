@@ -110,6 +110,7 @@ class Shell:
         old, to, quoted = shlex.quote(file), shlex.quote(new), [shlex.quote(folder) for folder in FOLDERS]
         room = f"mkdir -p {shlex.quote(os.path.dirname(new))} &&"
         folder, other = self.random.sample([name for name in quoted if name != "src"], 2)
+        # The modes are those that git knows. Whether a checkout resets any other depends on the clock.
         rules = pick([".gitignore", "src/.gitignore", ".git/info/exclude"])
         return pick(
             [
@@ -120,7 +121,7 @@ class Shell:
                 f"[ ! -e {other} ] && git mv {folder} {other}",
                 f"{room} cp -nPT {old} {to}",
                 f"{room} ln -sT {shlex.quote(pick(NAMES))}{self.made} {to}",
-                f"[ ! -L {old} ] && chmod {pick(['+x', '-x', '600', '755'])} {old}",
+                f"[ ! -L {old} ] && chmod {pick(['+x', '-x', '755'])} {old}",
                 f"[ ! -L {old} ] && echo more >> {old}",
                 f"rm {old}",
                 f"git --literal-pathspecs {pick(['add -f', 'rm -q --cached', 'rm -qf', 'checkout -q --'])} {old}",
