@@ -21,12 +21,12 @@ pub(super) struct Source<'a> {
     absent: HashSet<PathBuf>,
     /// The names of the files that have left the copy, perhaps for `/tmp`.
     departed: HashSet<OsString>,
-    /// The time of the last scan, on the clock that files use.
+    /// The time of the last scan. The attendant waits a tick after it, so each later change has a later time.
     scanned: (i64, i64),
 }
 
 fn now() -> (i64, i64) {
-    let time = clock_gettime(ClockId::RealtimeCoarse);
+    let time = clock_gettime(ClockId::Realtime);
     (time.tv_sec, time.tv_nsec)
 }
 
@@ -136,6 +136,9 @@ impl<'a> Source<'a> {
                 );
             }
             if inodes.contains(&entry.ino()) {
+                if let Some((removed, _)) = path.file_name().and_then(|name| names.get_mut(name)) {
+                    *removed = removed.saturating_sub(1);
+                }
                 moved.push(path);
             } else if !entry.is_dir()
                 && (entry.ctime(), entry.ctime_nsec()) > self.scanned
