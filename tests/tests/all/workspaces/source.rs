@@ -7,27 +7,25 @@ use crate::cli::desk::repository;
 use manes_tests::seed::rotation;
 use serde_json::json;
 
-fn compare_with_bash(seeds: u64) {
+fn compare_with_bash(first: u64, seeds: u64) {
     let Some(coder) = Coder::new("") else { return };
     let script = repository().join("tests/workspace/differential.py");
     let played = Cmd::program("python3")
         .arg(script)
         .arg(binary("manes"))
         .env("MANES_HOME", coder.desk.home());
-    let played = played
-        .args([rotation().to_string(), seeds.to_string()])
-        .ok();
+    let played = played.args([first.to_string(), seeds.to_string()]).ok();
     assert_eq!(played.stdout.matches(": equal").count() as u64, seeds);
 }
 
 #[test]
 fn generated_work_ends_as_in_plain_bash() {
-    compare_with_bash(3);
+    compare_with_bash(0, 3);
 }
 
 #[test]
 fn thirty_seeds_of_work_end_as_in_plain_bash() {
-    compare_with_bash(30);
+    compare_with_bash(rotation(), 30);
 }
 
 #[test]
