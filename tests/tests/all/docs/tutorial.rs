@@ -299,7 +299,13 @@ fn teams_of_agents_do_what_their_pages_say() {
 #[test]
 fn the_coder_fixes_the_test_as_its_page_shows() {
     if crate::cli::system::with_bubblewrap().is_some() {
-        let files = ["checkout", "model.toml"];
+        let files = [
+            "checkout",
+            "model.toml",
+            "resolve.py",
+            "tasks",
+            "tasks.toml",
+        ];
         run_page_in("coder", &files, "examples/coder/README.md");
     }
 }
