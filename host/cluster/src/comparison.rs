@@ -30,7 +30,7 @@ pub(crate) struct Comparison {
     /// The sequence number of the last message that was read.
     pub(crate) last: u64,
     /// The same for the last common block.
-    matched: u64,
+    pub(crate) matched: u64,
 }
 
 impl Comparison {

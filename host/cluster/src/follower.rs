@@ -170,17 +170,23 @@ impl Follower {
                 }
             }
             self.show();
-            let next = self.common_records()?;
-            let missing = self.copy.records().saturating_sub(next);
+            let found = self.common_records()?;
+            let missing = self.copy.records().saturating_sub(found.common);
             if missing == 0 {
                 // Another host has restored them in the meantime.
                 continue;
             }
+            // Another replica may hold the next block. No search would look for it before the restored blocks.
+            self.end_sequence = found.matched;
+            if self.search_replicas(u64::MAX)? {
+                continue;
+            }
+            self.last = found.last;
             tracing::warn!(
                 missing,
                 "the server has lost the latest records; this host restores them"
             );
-            if self.append_from(next)? {
+            if self.append_from(found.common)? {
                 self.is_found = true;
                 return Ok(());
             }

@@ -356,7 +356,7 @@ async fn a_host_accepts_blocks_that_another_host_restores_meanwhile() {
     restored.take_over(&host("second")).unwrap().unwrap();
     // The log has all blocks of this copy, and one more.
     let records = late.copy.records();
-    assert_eq!(late.common_records().unwrap(), records);
+    assert_eq!(late.common_records().unwrap().common, records);
     late.synchronize().unwrap();
     assert!(late.copy.records() > records);
 }

@@ -128,7 +128,7 @@ impl Follower {
     }
 
     /// Looks on all replicas for the next block, or for a first sign of later ones, before this sequence number. If it returns true, the copy has grown.
-    fn search_replicas(&mut self, until: u64) -> Result<bool, ClusterError> {
+    pub(super) fn search_replicas(&mut self, until: u64) -> Result<bool, ClusterError> {
         let (server, next, is_doubted) =
             (&*self.server, self.copy.next_block(), self.loss().is_some());
         let is_beyond = |(_, block)| !is_doubted && evidence::is_beyond(next.0, &block);

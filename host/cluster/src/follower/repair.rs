@@ -31,7 +31,7 @@ impl Follower {
                     follower.evidence.drop_forks();
                     0
                 }
-                common => common?,
+                found => found?.common,
             };
             match follower.append_from(next) {
                 Ok(true) => break next,
@@ -51,9 +51,9 @@ impl Follower {
         Ok(records)
     }
 
-    /// Number of records in the first blocks of the log that the copy also has. Leaves `last` at the end
+    /// Finds the first blocks of the log that the copy also has. Leaves `last` at the end
     /// of the log, unless the log has all blocks of the copy.
-    pub(crate) fn common_records(&mut self) -> Result<u64, ClusterError> {
+    pub(crate) fn common_records(&mut self) -> Result<Comparison, ClusterError> {
         let found = view(&self.copy, |copy| {
             Comparison::of(&*self.server, copy, Scope::Appending)
         })?;
@@ -71,7 +71,7 @@ impl Follower {
             }),
             (None, 0) if found.has_own_blocks => Err(ClusterError::LostBeginning),
             (None, 0) => Err(ClusterError::OtherHistory { folder, record: 0 }),
-            (None, common) => Ok(common),
+            (None, _) => Ok(found),
         }
     }
 
@@ -106,7 +106,7 @@ impl Follower {
         self.last = self.last.min(last);
         if last < self.end_sequence {
             self.show();
-            let next = self.common_records()?;
+            let next = self.common_records()?.common;
             self.last = last;
             self.append_from(next)?;
         }

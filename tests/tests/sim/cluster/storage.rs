@@ -451,3 +451,8 @@ fn no_host_leads_without_records_that_any_fault_has_left_a_trace_of() -> Result<
     );
     Ok(())
 }
+
+#[test]
+fn a_host_that_restores_blocks_does_not_hide_a_later_one_on_another_replica() -> Result<()> {
+    simulate(8816).map(drop)
+}
