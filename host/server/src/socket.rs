@@ -165,15 +165,17 @@ pub async fn serve(
     let arriving = Arc::new(Semaphore::new(ARRIVING_MAX));
     let mut clients = JoinSet::new();
     loop {
-        let next = async {
-            let place = arriving.clone().acquire_owned().await;
-            (place, listener.accept().await)
-        };
         let (place, accepted) = tokio::select! {
             // A message and a dropped sender both mean: stop.
             _ = &mut stop => break,
-            Some(_) = clients.join_next() => continue,
-            next = next, if clients.len() < CLIENTS_MAX => next,
+            // Only a stop may interrupt this, because a listener can be halfway through accepting a client.
+            next = async {
+                while clients.try_join_next().is_some() {}
+                if clients.len() >= CLIENTS_MAX {
+                    clients.join_next().await;
+                }
+                (arriving.clone().acquire_owned().await, listener.accept().await)
+            } => next,
         };
         match accepted {
             Ok(stream) => {
@@ -188,4 +190,42 @@ pub async fn serve(
     }
     drop(listener);
     while clients.join_next().await.is_some() {}
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
+    use tokio::sync::mpsc;
+
+    /// Needs a moment between taking a client and returning it, like a listener on NATS.
+    struct Slow(mpsc::UnboundedReceiver<DuplexStream>);
+
+    impl ClientListener for Slow {
+        type Stream = DuplexStream;
+
+        async fn accept(&mut self) -> io::Result<DuplexStream> {
+            let Some(stream) = self.0.recv().await else {
+                return std::future::pending().await;
+            };
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            Ok(stream)
+        }
+    }
+
+    #[tokio::test]
+    async fn a_client_that_leaves_does_not_cut_off_one_that_arrives() {
+        let (arrive, arrivals) = mpsc::unbounded_channel();
+        let (_stop, stop) = oneshot::channel();
+        tokio::spawn(serve(Slow(arrivals), Router::new(), stop));
+        let [(leaving, first), (mut arriving, second)] = [duplex(1024), duplex(1024)];
+        drop(leaving);
+        arrive.send(first).unwrap();
+        arrive.send(second).unwrap();
+        let request = b"GET / HTTP/1.1\r\nhost: manes\r\nconnection: close\r\n\r\n";
+        arriving.write_all(request).await.unwrap();
+        let mut answer = String::new();
+        arriving.read_to_string(&mut answer).await.unwrap();
+        assert!(answer.starts_with("HTTP/1.1 404"), "{answer}");
+    }
 }
