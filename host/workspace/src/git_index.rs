@@ -1,5 +1,6 @@
 //! The files that git tracks, as gitformat-index(5) lists them. The host never runs git.
 
+use manes_format::ids::hex;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
@@ -17,6 +18,12 @@ pub(crate) struct Entry<'a> {
     pub(crate) id: &'a [u8],
 }
 
+pub(crate) struct Index<'a> {
+    entries: Vec<Entry<'a>>,
+    /// If the index is split: the id of its shared part, and the bitmaps of the entries that it deletes and replaces there.
+    link: Option<(&'a [u8], &'a [u8])>,
+}
+
 /// The folder of a repository, if this file is its index. A split index has a shared part.
 pub(crate) fn repository(file: &Path) -> Option<&Path> {
     let (name, git) = (file.file_name()?.as_bytes(), file.parent()?);
@@ -24,14 +31,69 @@ pub(crate) fn repository(file: &Path) -> Option<&Path> {
     git.parent().filter(|_| is_index && git.ends_with(".git"))
 }
 
-/// `None` if the index is damaged or has an unknown version.
-pub(crate) fn entries(index: &[u8]) -> Option<Vec<Entry<'_>>> {
-    [20, 32]
-        .into_iter()
-        .find_map(|id_bytes| read(index, id_bytes))
+impl<'a> Index<'a> {
+    /// `None` if the index is damaged or has an unknown version.
+    pub(crate) fn parse(bytes: &'a [u8]) -> Option<Self> {
+        [20, 32]
+            .into_iter()
+            .find_map(|id_bytes| read(bytes, id_bytes))
+    }
+
+    /// The name of the file beside the index that contains its shared part.
+    pub(crate) fn shared_file(&self) -> Option<String> {
+        Some(format!("sharedindex.{}", hex(self.link?.0)))
+    }
+
+    /// `shared` is the content of [`Self::shared_file`]. `None` if it is damaged or does not fit.
+    pub(crate) fn entries(self, shared: &'a [u8]) -> Option<Vec<Entry<'a>>> {
+        let Some((id, mut bitmaps)) = self.link else {
+            return Some(self.entries);
+        };
+        let shared = read(shared, id.len())?.entries;
+        let deleted = bitmap(&mut bitmaps, shared.len())?;
+        let replaced = bitmap(&mut bitmaps, shared.len())?;
+        // The replacements come first, and lack a name.
+        let (mut own, mut all) = (self.entries.into_iter(), Vec::new());
+        for (mut entry, (is_deleted, is_replaced)) in
+            shared.into_iter().zip(deleted.into_iter().zip(replaced))
+        {
+            if is_replaced {
+                entry.id = own.next()?.id;
+            }
+            if !is_deleted {
+                all.push(entry);
+            }
+        }
+        all.extend(own);
+        Some(all)
+    }
 }
 
-fn read(index: &[u8], id_bytes: usize) -> Option<Vec<Entry<'_>>> {
+/// The first bits of an EWAH bitmap. Each marker word repeats one bit, and counts the literal words that follow it.
+fn bitmap(bytes: &mut &[u8], count: usize) -> Option<Vec<bool>> {
+    let mut bits = Vec::new();
+    if !bytes.is_empty() {
+        let (words, rest) = bytes.get(4..)?.split_first_chunk()?;
+        let (words, rest) = rest.split_at_checked(u32::from_be_bytes(*words) as usize * 8)?;
+        *bytes = rest.get(4..)?;
+        let mut words = words.as_chunks().0.iter().copied().map(u64::from_be_bytes);
+        while let Some(marker) = words.next().filter(|_| bits.len() < count) {
+            let repeated = (marker >> 1 & 0xffff_ffff) as usize * 64;
+            bits.resize(count.min(bits.len() + repeated), marker & 1 == 1);
+            for word in words.by_ref().take((marker >> 33) as usize) {
+                bits.extend(
+                    (0..64)
+                        .map(|bit| word >> bit & 1 == 1)
+                        .take(count.saturating_sub(bits.len())),
+                );
+            }
+        }
+    }
+    bits.resize(count, false);
+    Some(bits)
+}
+
+fn read(index: &[u8], id_bytes: usize) -> Option<Index<'_>> {
     let [version @ 2..=4, rest @ ..] = index.strip_prefix(b"DIRC\0\0\0")? else {
         return None;
     };
@@ -68,13 +130,17 @@ fn read(index: &[u8], id_bytes: usize) -> Option<Vec<Entry<'_>>> {
         });
     }
     // Extensions follow, and then a checksum with the length of an id.
+    let mut link = None;
     while rest.len() > id_bytes {
         let (size, content) = rest.get(4..)?.split_first_chunk()?;
-        rest = content.get(u32::from_be_bytes(*size) as usize..)?;
+        let (content, after) = content.split_at_checked(u32::from_be_bytes(*size) as usize)?;
+        if rest.starts_with(b"link") {
+            link = Some(content.split_at_checked(id_bytes)?)
+                .filter(|(id, _)| id.iter().any(|byte| *byte != 0));
+        }
+        rest = after;
     }
-    // A split index gives no name to an entry that replaces one of the shared part.
-    entries.retain(|entry| !entry.path.as_os_str().is_empty());
-    (rest.len() == id_bytes).then_some(entries)
+    (rest.len() == id_bytes).then_some(Index { entries, link })
 }
 
 fn number(bytes: &mut &[u8]) -> Option<usize> {

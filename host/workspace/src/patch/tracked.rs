@@ -2,7 +2,7 @@
 
 use super::blob::Blob;
 use crate::error::Result;
-use crate::git_index;
+use crate::git_index::{self, Index};
 use crate::history::State;
 use crate::tree::WORKSPACE;
 use manes_ledger::records::Records;
@@ -18,27 +18,38 @@ pub(super) struct Tracked<'a> {
 
 impl<'a> Tracked<'a> {
     pub(super) fn read(records: &impl Records, state: &'a State) -> Result<Self> {
-        let (mut all, mut room) = (HashMap::<_, HashSet<_>>::new(), git_index::BYTES_MAX);
+        let (mut all, mut room) = (HashMap::new(), git_index::BYTES_MAX);
         let mut has_long_ids = false;
+        let mut content = |file: &Path| -> Result<Vec<u8>> {
+            let (blob, mut bytes) = (Blob::new(records, state, file), Vec::new());
+            if let Some(left) = room.checked_sub(blob.size()) {
+                room = left;
+                blob.read(|chunk| std::io::Write::write_all(&mut bytes, chunk))?;
+            }
+            Ok(bytes)
+        };
         for file in state
             .tree
             .keys()
             .flat_map(|path| path.strip_prefix(WORKSPACE))
         {
-            let Some(repository) = git_index::repository(file) else {
+            let Some(repository) = git_index::repository(file).filter(|_| file.ends_with("index"))
+            else {
                 continue;
             };
-            let (index, mut bytes) = (Blob::new(records, state, file), Vec::new());
-            let Some(left) = room.checked_sub(index.size()) else {
+            let bytes = content(file)?;
+            let Some(index) = Index::parse(&bytes) else {
                 continue;
             };
-            room = left;
-            index.read(|chunk| std::io::Write::write_all(&mut bytes, chunk))?;
-            if let Some(entries) = git_index::entries(&bytes) {
+            let shared = index
+                .shared_file()
+                .map(|name| content(&file.with_file_name(name)));
+            let shared = shared.transpose()?.unwrap_or_default();
+            if let Some(entries) = index.entries(&shared) {
                 has_long_ids |= repository.file_name().is_none()
                     && entries.iter().any(|entry| entry.id.len() == 32);
                 let paths = entries.iter().map(|entry| repository.join(&entry.path));
-                all.entry(repository).or_default().extend(paths);
+                all.insert(repository, paths.collect());
             }
         }
         Ok(Self { all, has_long_ids })

@@ -1,8 +1,8 @@
 //! Recognises the files that usually contain credentials. The ledger would keep them for good.
 
-use crate::git_index;
+use crate::git_index::{self, Index};
 use sha1::{Digest as _, Sha1};
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
@@ -69,19 +69,20 @@ fn is_unchanged(file: &Path) -> Option<bool> {
         ]
     });
     let ids = Vec::from_iter(ids);
-    let git = file
+    let repository = file
         .ancestors()
-        .find_map(|folder| fs::read_dir(folder.join(".git")).ok())?;
-    let found = git.flatten().map(|entry| entry.path()).filter_map(|index| {
-        let (repository, index) = (
-            git_index::repository(&index)?,
-            read(&index, git_index::BYTES_MAX),
-        );
-        let entries = git_index::entries(&index)?;
-        let own = entries
-            .iter()
-            .filter(|entry| repository.join(&entry.path) == file);
-        own.map(|entry| ids.iter().any(|id| id == entry.id)).max()
-    });
-    found.max()
+        .find(|folder| folder.join(".git").is_dir())?;
+    let content = |name: &str| read(&repository.join(".git").join(name), git_index::BYTES_MAX);
+    let index = content("index");
+    let index = Index::parse(&index)?;
+    let shared = index
+        .shared_file()
+        .as_deref()
+        .map(content)
+        .unwrap_or_default();
+    let entries = index.entries(&shared)?;
+    let own = entries
+        .iter()
+        .filter(|entry| repository.join(&entry.path) == file);
+    own.map(|entry| ids.iter().any(|id| id == entry.id)).max()
 }

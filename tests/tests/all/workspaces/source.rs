@@ -20,7 +20,12 @@ fn compare_with_bash(first: u64, seeds: u64) {
 
 #[test]
 fn generated_work_ends_as_in_plain_bash() {
-    compare_with_bash(0, 3);
+    compare_with_bash(rotation(), 3);
+}
+
+#[test]
+fn a_file_that_a_split_index_has_dropped_is_not_source() {
+    compare_with_bash(4_803_503, 1);
 }
 
 #[test]
