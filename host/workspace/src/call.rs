@@ -162,9 +162,15 @@ impl Call {
             .as_ref()
             .map(Image::digest)
             .transpose()
-            .map_err(WorkspaceError::Unusable)?;
-        let sandbox =
-            Sandbox::start(&self.site.cells, self.setup(&state)?, &state.tree, chunk).await?;
+            .map_err(WorkspaceError::Unfit)?;
+        let started =
+            Sandbox::start(&self.site.cells, self.setup(&state)?, &state.tree, chunk).await;
+        let sandbox = started.map_err(|error| match error {
+            WorkspaceError::Unusable(why) if image.is_some() || !is_restored => {
+                WorkspaceError::Unfit(why)
+            }
+            other => other,
+        })?;
         Ok(Running {
             sandbox,
             site: self.site.clone(),

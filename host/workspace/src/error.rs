@@ -15,6 +15,9 @@ pub enum WorkspaceError {
     Io(#[from] std::io::Error),
     #[error("{0}")]
     Unusable(String),
+    /// The template or the image is at fault, so a model can do nothing about it.
+    #[error("{0}")]
+    Unfit(String),
 }
 
 pub(crate) type Result<T, E = WorkspaceError> = std::result::Result<T, E>;

@@ -171,7 +171,7 @@ impl Source {
                 tracing::warn!("[workspace.{name}]: {why}");
                 let text = format!("the workspace {name} cannot be used: {why}");
                 Err(match why {
-                    WorkspaceError::Unusable(_) => ToolError::Broken(text),
+                    WorkspaceError::Unfit(_) => ToolError::Broken(text),
                     _ => ToolError::Unavailable(text),
                 })
             }

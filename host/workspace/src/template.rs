@@ -87,7 +87,7 @@ impl Template {
             Some((position, tracker)) => (Some(position), tracker),
             None => self.recorded(ledger)?,
         };
-        let found = self.scan(&mut tracker).map_err(WorkspaceError::Unusable)?;
+        let found = self.scan(&mut tracker).map_err(WorkspaceError::Unfit)?;
         let position = match parent {
             Some(position) if found.changes.is_empty() => position,
             _ => {

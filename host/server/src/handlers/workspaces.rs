@@ -22,7 +22,9 @@ impl From<WorkspaceError> for RouteError {
     fn from(error: WorkspaceError) -> Self {
         let code = match error {
             WorkspaceError::Ledger(error) => return error.into(),
-            WorkspaceError::Erased | WorkspaceError::Unusable(_) => ErrorCode::Refused,
+            WorkspaceError::Erased | WorkspaceError::Unusable(_) | WorkspaceError::Unfit(_) => {
+                ErrorCode::Refused
+            }
             _ => ErrorCode::Failed,
         };
         Self::new(code, error.to_string())

@@ -175,7 +175,7 @@ impl<'a> Shell<'a> {
         input: &File,
         output: PipeWriter,
     ) -> io::Result<(Command, OwnedFd)> {
-        let mut variables = self.variables.current(agent);
+        let mut variables = self.variables.current(agent)?;
         let folder = variables
             .entry(FOLDER.into())
             .or_insert_with(|| self.copy.0.into());

@@ -6,7 +6,7 @@ use crate::tree::OLD_SHELL;
 use rustix::fs::OFlags;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
-use std::io::{Read as _, Write as _};
+use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
@@ -49,27 +49,28 @@ impl Variables {
         }
     }
 
-    fn kept(&self, agent: &str) -> Vec<u8> {
+    fn kept(&self, agent: &str) -> io::Result<Vec<u8>> {
         let mut list = Vec::new();
         match open(self.shells.as_fd(), agent, OFlags::RDONLY) {
-            Ok(mut file) => drop(file.read_to_end(&mut list)),
+            Ok(mut file) => drop(file.read_to_end(&mut list)?),
+            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
             Err(_) if self.heir.as_deref() == Some(agent) => {
                 list = files::content(OLD_SHELL.as_ref()).unwrap_or_default()
             }
             Err(_) => {}
         }
-        Some(list)
+        Ok(Some(list)
             .filter(|list| list.len() <= BYTES_MAX)
-            .unwrap_or_default()
+            .unwrap_or_default())
     }
 
-    pub(super) fn current(&self, agent: &str) -> BTreeMap<OsString, OsString> {
+    pub(super) fn current(&self, agent: &str) -> io::Result<BTreeMap<OsString, OsString>> {
         let mut all = self.given.clone();
-        for (name, value) in parse(&self.kept(agent)) {
+        for (name, value) in parse(&self.kept(agent)?) {
             all.remove(name);
             all.extend(value.map(|value| (name.to_owned(), value.to_owned())));
         }
-        all
+        Ok(all)
     }
 
     /// Takes the output of `env -0`. Returns false if the next command will not get these variables.
@@ -102,6 +103,7 @@ impl Variables {
             )?
             .write_all(&changed)
         };
-        (1..BYTES_MAX).contains(&list.len()) && (changed == self.kept(agent) || write().is_ok())
+        (1..BYTES_MAX).contains(&list.len())
+            && (self.kept(agent).is_ok_and(|kept| kept == changed) || write().is_ok())
     }
 }
