@@ -25,8 +25,10 @@ pub const BATCH_BYTES_MAX: u64 = 128 << 20;
 /// does not fill the memory.
 pub const READ_BYTES_MAX: usize = 16 << 20;
 
-/// [`Ledger::read_each`] fetches positions within this distance with one read.
-const READ_SPAN: u64 = 256;
+/// [`Ledger::read_each`] fetches at most this many positions with one read.
+const READ_POSITIONS_MAX: usize = 256;
+/// It begins another read instead of skipping more records than this. On a busy host, the records of other flows lie in between.
+const READ_GAP_MAX: u64 = 4;
 
 /// A record as read from the ledger.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -189,6 +191,20 @@ pub trait Ledger: RecordSink {
     /// See [`LedgerError`]. After `Empty`, `TooLarge` and `NoSpace`, no record of the batch is in
     /// the ledger. After `Poisoned`, the batch may be in the ledger.
     fn append(&self, batch: Vec<Record>) -> BoxFuture<'_, Result<Appended, LedgerError>>;
+
+    /// Like [`Ledger::append`], for a caller that expects further records at once, and waits for them too. The batch may wait a
+    /// millisecond or two, so that all of them share one signature and one sync.
+    ///
+    /// # Errors
+    /// Like [`Ledger::append`].
+    fn append_patiently(&self, batch: Vec<Record>) -> BoxFuture<'_, Result<Appended, LedgerError>> {
+        self.append(batch)
+    }
+
+    /// True if this record and all later ones are in memory, so that reading them is quick.
+    fn is_recent(&self, _index: u64) -> bool {
+        false
+    }
 
     /// True while records cannot become durable: a batch waits for room on the disk, or the log that
     /// several hosts share is not available.
@@ -399,8 +415,9 @@ pub fn read_each(
     }
     let mut rest = &*sorted;
     while let Some(&first) = rest.first() {
-        let near = rest.partition_point(|position| *position < first.saturating_add(READ_SPAN));
-        let last = rest.get(near.saturating_sub(1)).copied().unwrap_or(first);
+        let next = rest.get(..READ_POSITIONS_MAX).unwrap_or(rest);
+        let near = next.chunk_by(|one, next| next - one <= READ_GAP_MAX).next();
+        let last = near.and_then(<[u64]>::last).copied().unwrap_or(first);
         let entries = read(
             first,
             usize::try_from(last - first)

@@ -29,11 +29,14 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 /// Batches of this size or more wait for each other before they enter the queue. So a block
 /// contains at most one of them, and small batches never wait long.
 const LARGE_BATCH_BYTES: u64 = 64 << 10;
+/// The time for which the writer sleeps on after [`Ledger::append_patiently`].
+const PATIENCE: Duration = Duration::from_millis(1);
 
 /// A ledger in a folder.
 #[derive(Debug)]
@@ -198,10 +201,11 @@ impl EmbeddedLedger {
         let (reply, answer) = oneshot::channel();
         // Sends here, not in the future, so that consecutive calls keep their order.
         let sent = self.send(records, bytes, waits, reply);
+        self.thread.wake();
         self.answer(sent, answer)
     }
 
-    /// Sends records to the writer. They get their positions now, if there is room.
+    /// Sends records to the writer, without waking it. They get their positions now, if there is room.
     fn send(
         &self,
         records: Vec<Record>,
@@ -220,6 +224,7 @@ impl EmbeddedLedger {
         if placed.is_none() {
             next.count_without_positions();
         }
+        let is_placed = placed.is_some();
         let batch = PendingBatch {
             records,
             bytes,
@@ -230,7 +235,10 @@ impl EmbeddedLedger {
         self.sender
             .send(WriterMessage::Append(batch))
             .map_err(|_| self.store.ended())?;
-        self.thread.wake();
+        if !is_placed {
+            // No reader sees these records before the writer has made room for them.
+            self.thread.wake();
+        }
         Ok(())
     }
 
@@ -318,6 +326,33 @@ impl Ledger for EmbeddedLedger {
 
     fn append(&self, batch: Vec<Record>) -> BoxFuture<'_, Result<Appended, LedgerError>> {
         self.submit(batch, false)
+    }
+
+    fn append_patiently(&self, batch: Vec<Record>) -> BoxFuture<'_, Result<Appended, LedgerError>> {
+        /// Also a caller that stops waiting must not leave its batch behind.
+        struct WakesAtEnd<'a>(&'a WriterThread);
+
+        impl Drop for WakesAtEnd<'_> {
+            fn drop(&mut self) {
+                self.0.wake();
+            }
+        }
+
+        let (reply, answer) = oneshot::channel();
+        let sent = batch_bytes(&batch).and_then(|bytes| self.send(batch, bytes, false, reply));
+        let (mut answer, waking) = (self.answer(sent, answer), WakesAtEnd(&self.thread));
+        Box::pin(async move {
+            if let Ok(answer) = tokio::time::timeout(PATIENCE, &mut answer).await {
+                std::mem::forget(waking);
+                return answer;
+            }
+            drop(waking);
+            answer.await
+        })
+    }
+
+    fn is_recent(&self, index: u64) -> bool {
+        self.store.places.find(index).is_some()
     }
 
     fn stop_reason(&self) -> LedgerError {

@@ -227,3 +227,21 @@ async fn a_ledger_that_falls_quiet_is_covered_to_its_end() {
     let waited = tokio::time::timeout(Duration::from_secs(30), covered).await;
     waited.expect("no checkpoint covers the last record");
 }
+
+#[tokio::test]
+async fn a_patient_batch_becomes_durable_also_if_nothing_follows() {
+    let place = Place::new();
+    let ledger = place.open_with(quiet()).unwrap();
+    let first = ledger.append(records(0..1)).await.unwrap().first;
+    let patient = ledger.append_patiently(records(1..2)).await.unwrap();
+    assert_eq!(
+        (patient.first, *ledger.durable().borrow()),
+        (first + 1, first + 2)
+    );
+    drop(ledger.append_patiently(records(2..3)));
+    ledger
+        .durable()
+        .wait_for(|records| *records == first + 3)
+        .await
+        .unwrap();
+}

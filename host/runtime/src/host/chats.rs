@@ -2,7 +2,7 @@
 
 use super::edits;
 use super::placing::{self, Place, Thread};
-use super::submissions::is_recorded;
+use super::submissions::{Urgency, is_recorded};
 use super::{Host, HostError, Submission, SubmissionReceipt};
 use crate::page::Page;
 use crate::query;
@@ -196,7 +196,7 @@ impl Host {
             .extensions
             .insert(TURN.to_owned(), serde_json::json!(mark).to_string());
         let receipt = self
-            .submit_restoring(submission, None, restored, None)
+            .submit_restoring(submission, None, restored, Urgency::Durable)
             .await?;
         for warning in mark.warnings {
             tracing::warn!(flow = %receipt.flow, "{warning}");

@@ -3,6 +3,7 @@
 //! Its record is an event for a recipient that no agent can be. So it is stored, listed, dismissed and erased like other events, and
 //! no version of the router delivers it.
 
+use super::submissions::Urgency;
 use super::users::check_name;
 use super::{Host, HostError, Submission, submissions};
 use manes_engine::content::event::{KEPT, REASON, RECIPIENT, THREAD, USER};
@@ -33,7 +34,7 @@ impl Host {
         extensions.insert(REASON.to_owned(), reason.to_owned());
         message.topic = kept_topic(&message.topic);
         match self
-            .record_submission(message, None, BTreeMap::new(), None)
+            .record_submission(message, None, BTreeMap::new(), Urgency::Durable)
             .await
         {
             Ok(receipt) => Ok(receipt.index + 1),

@@ -6,7 +6,7 @@ use super::drift::FileDigests;
 use super::folder_grants::ProtectedFolders;
 use super::prepared::PreparedManifest;
 use super::registry::Registry;
-use super::submissions::{PendingSubmissions, event_key};
+use super::submissions::{PendingSubmissions, Urgency, event_key};
 use super::tokens::Tokens;
 use super::users;
 use crate::activation::HostContext;
@@ -106,6 +106,7 @@ pub struct Host {
     pub(super) commands: mpsc::Sender<RouterCommand>,
     pub(super) workers: Arc<WorkerSessions>,
     /// False while every queue has plenty of room.
+    shortcut: router::RouterShortcut,
     crowded: Arc<AtomicBool>,
     router: Mutex<Option<JoinHandle<Result<(), RouterError>>>>,
     /// Set when the router has ended, for any reason.
@@ -171,6 +172,7 @@ impl Host {
         let registry = Registry::read(&context.ledger)?;
         let router::RouterHandle {
             commands,
+            shortcut,
             workers,
             task,
             crowded,
@@ -227,6 +229,7 @@ impl Host {
             others: std::sync::OnceLock::new(),
             forgetting: Mutex::default(),
             commands,
+            shortcut,
             workers,
             crowded,
             router: Mutex::new(Some(router)),
@@ -325,6 +328,19 @@ impl Host {
         self.submit_for(submission, None).await
     }
 
+    /// Like [`Host::submit`], for a caller that waits for the end of the flow. A quick flow then needs only one sync.
+    ///
+    /// # Errors
+    /// Like [`Host::submit`].
+    pub async fn submit_awaited(
+        &self,
+        mut submission: Submission,
+    ) -> Result<SubmissionReceipt, HostError> {
+        submission.content.extensions.remove(TURN);
+        self.submit_restoring(submission, None, BTreeMap::new(), Urgency::WithFlow)
+            .await
+    }
+
     /// Like [`Host::submit`], but returns as soon as the event has its position, so consecutive events share a block and keep their order.
     /// The caller may acknowledge the event only when the returned number of records is [durable](Ledger::durable).
     ///
@@ -333,7 +349,8 @@ impl Host {
     pub async fn submit_in_order(&self, mut submission: Submission) -> Result<u64, HostError> {
         submission.content.extensions.remove(TURN);
         let (placed, position) = oneshot::channel();
-        let submitted = self.submit_restoring(submission, None, BTreeMap::new(), Some(placed));
+        let submitted =
+            self.submit_restoring(submission, None, BTreeMap::new(), Urgency::Placed(placed));
         tokio::select! {
             biased;
             Ok(position) = position => Ok(position + 1),
@@ -368,7 +385,7 @@ impl Host {
         known: Option<UserId>,
     ) -> Result<SubmissionReceipt, HostError> {
         submission.content.extensions.remove(TURN);
-        self.submit_restoring(submission, known, BTreeMap::new(), None)
+        self.submit_restoring(submission, known, BTreeMap::new(), Urgency::Durable)
             .await
     }
 
@@ -378,7 +395,7 @@ impl Host {
         submission: Submission,
         known: Option<UserId>,
         restored: BTreeMap<String, MemoryChange>,
-        placed: Option<oneshot::Sender<u64>>,
+        urgency: Urgency,
     ) -> Result<SubmissionReceipt, HostError> {
         match self.check(&submission).await {
             // A repeated event needs no place in a queue.
@@ -386,7 +403,7 @@ impl Host {
                 if super::submissions::is_recorded(&self.context, &submission).await? => {}
             checked => checked?,
         }
-        self.record_submission(submission, known, restored, placed)
+        self.record_submission(submission, known, restored, urgency)
             .await
     }
 
@@ -396,7 +413,7 @@ impl Host {
         submission: Submission,
         known: Option<UserId>,
         restored: BTreeMap<String, MemoryChange>,
-        placed: Option<oneshot::Sender<u64>>,
+        urgency: Urgency,
     ) -> Result<SubmissionReceipt, HostError> {
         let arrival = self.arrivals.clone().read_owned().await;
         if let Some(user) = known {
@@ -437,7 +454,7 @@ impl Host {
                     event.with_audience(&audience),
                     restored,
                     &id,
-                    placed,
+                    urgency,
                 )
                 .await
         });
@@ -487,7 +504,7 @@ impl Host {
     /// [`HostError::Stopped`].
     pub async fn flow_ended(&self, submitted: &SubmissionReceipt) -> Result<(), HostError> {
         let (reply, ended) = oneshot::channel();
-        self.send(RouterCommand::AwaitFlow {
+        self.consult(RouterCommand::AwaitFlow {
             flow: submitted.flow,
             after: submitted.index,
             reply,
@@ -552,12 +569,14 @@ impl Host {
         self.ask(RouterCommand::Agents).await
     }
 
-    /// Returns the subscriptions of the agents. Unlike [`Host::agents`], this takes no longer if much work is open.
+    /// Returns the subscriptions of the agents. Unlike [`Host::agents`], this takes no longer if much work is open, and does not wait for the disk.
     ///
     /// # Errors
     /// [`HostError::Stopped`].
     pub async fn routes(&self) -> Result<Routes, HostError> {
-        self.ask(RouterCommand::Routes).await
+        let (reply, routes) = oneshot::channel();
+        self.consult(RouterCommand::Routes(reply)).await?;
+        routes.await.map_err(|_| HostError::Stopped)
     }
 
     /// Returns what the agents have spent.
@@ -566,6 +585,14 @@ impl Host {
     /// [`HostError::Stopped`].
     pub async fn spending(&self) -> Result<SharedSpending, HostError> {
         self.ask(RouterCommand::Spending).await
+    }
+
+    /// Like [`Host::send`], for a command that changes nothing and that every request needs.
+    async fn consult(&self, command: RouterCommand) -> Result<(), HostError> {
+        match self.shortcut.execute(command) {
+            Some(command) => self.send(command).await,
+            None => Ok(()),
+        }
     }
 
     pub(super) async fn send(&self, command: RouterCommand) -> Result<(), HostError> {

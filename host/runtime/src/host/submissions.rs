@@ -35,6 +35,16 @@ fn has_ids_per_user(submitter: &str) -> bool {
     !submitter.starts_with(NATS_SECTION)
 }
 
+/// What the submitter of an event waits for.
+#[derive(Debug)]
+pub(super) enum Urgency {
+    /// The event's position. It is sent here if it is known before the event is durable.
+    Placed(oneshot::Sender<u64>),
+    Durable,
+    /// The end of the event's flow.
+    WithFlow,
+}
+
 /// Events that are being appended, by key. A second submission of the same event waits for the
 /// first one and gets its position. Different events are appended concurrently, so that they share
 /// the commits of the ledger.
@@ -47,7 +57,7 @@ impl PendingSubmissions {
     }
 
     /// Appends the event with the `restored` entries of the memory, unless it was submitted before. This must not be cancelled halfway, so
-    /// run it in its own task. `placed` gets the position of a new event, if that is known before the event is durable.
+    /// run it in its own task.
     ///
     /// # Errors
     /// The ledger failed, or a different event with this key is recorded. The conflict is recorded.
@@ -57,7 +67,7 @@ impl PendingSubmissions {
         event: Event,
         restored: BTreeMap<String, MemoryChange>,
         id: &str,
-        placed: Option<oneshot::Sender<u64>>,
+        urgency: Urgency,
     ) -> Result<SubmissionReceipt, HostError> {
         let pending = self.with(|pending| pending.entry(event.key).or_default().clone());
         let mut new = false;
@@ -68,7 +78,7 @@ impl PendingSubmissions {
                 }
                 let record = event.record(context.system.salt(), None);
                 let position = match restored.is_empty() {
-                    true => Some(append(&*context.ledger, record, event.key, placed).await?),
+                    true => Some(append(&*context.ledger, record, event.key, urgency).await?),
                     false => {
                         MemoryWriter::of(context)
                             .write_after(
@@ -108,12 +118,15 @@ async fn append(
     ledger: &dyn Ledger,
     record: Record,
     key: EventKey,
-    placed: Option<oneshot::Sender<u64>>,
+    urgency: Urgency,
 ) -> Result<u64, LedgerError> {
-    let placed = placed.map(|placed| (placed, *ledger.ordered().borrow()));
-    let appended = ledger.append(vec![record]);
+    let from = *ledger.ordered().borrow();
+    let appended = match urgency {
+        Urgency::WithFlow => ledger.append_patiently(vec![record]),
+        Urgency::Placed(_) | Urgency::Durable => ledger.append(vec![record]),
+    };
     // A record without a position can still be refused, and a later one would then overtake it.
-    if let Some((placed, from)) = placed
+    if let Urgency::Placed(placed) = urgency
         && let Ok(entries) = ledger.read(from, NEIGHBORS_MAX)
         && let Some(entry) = entries
             .iter()

@@ -5,7 +5,6 @@ use super::state::FullQueue;
 use super::view::Peer;
 use crate::activation::open_activations::OpenActivation;
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
-use crate::workers::WorkerEvent;
 use manes_api::AgentView;
 use manes_engine::deploy::Deployment;
 use manes_engine::shared::spending::SharedSpending;
@@ -15,10 +14,8 @@ use manes_ledger::LedgerError;
 use manes_policy::topic::{Pattern, Topic};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use thiserror::Error;
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::JoinHandle;
+use tokio::sync::oneshot;
 
 /// Commands that other parts of the host send to the router. The set is closed.
 #[derive(Debug)]
@@ -125,17 +122,4 @@ pub enum RouterError {
     /// The router itself panicked.
     #[error("the router failed: {0}; this is a defect of Manes, please report it")]
     Panicked(String),
-}
-
-/// Access to a running router.
-#[derive(Debug)]
-pub struct RouterHandle {
-    /// Channel for commands.
-    pub commands: mpsc::Sender<RouterCommand>,
-    /// Channel for the connections to other hosts that run attempts.
-    pub workers: mpsc::UnboundedSender<(u128, WorkerEvent)>,
-    /// The router's task. It returns the router's error, if there is one.
-    pub task: JoinHandle<Result<(), RouterError>>,
-    /// False while every queue has plenty of room. Then [`RouterCommand::FullQueue`] is not needed.
-    pub crowded: Arc<AtomicBool>,
 }

@@ -20,11 +20,11 @@ mod task;
 mod tests;
 mod view;
 
-pub use command::{RouterCommand, RouterError, RouterHandle};
+pub use command::{RouterCommand, RouterError};
 pub use manes_api::AgentView;
 pub(crate) use recent::RecentAttempts;
 pub use routes::Routes;
 pub use snapshot::RouterSnapshot;
 pub use state::{FullQueue, NO_SUBSCRIBER, OpenEvents};
-pub use task::start;
+pub use task::{RouterHandle, RouterShortcut, start};
 pub(crate) use view::Peer;

@@ -8,7 +8,7 @@ mod records;
 mod report;
 mod workers;
 
-use super::command::{RouterCommand, RouterError, RouterHandle};
+use super::command::{RouterCommand, RouterError};
 use super::placement::Workers;
 use super::snapshot::{self, RouterSnapshot};
 use super::state::{RouterAction, RouterState};
@@ -27,6 +27,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::task::JoinHandle;
 
 /// Number of entries that are read at a time.
 const READ_WINDOW: usize = 1024;
@@ -126,10 +127,15 @@ impl SharedRouter {
             let _ = self.notes.send(note);
             return;
         }
-        let due = router.state.next_due();
-        let routed = catch_unwind(AssertUnwindSafe(|| {
+        self.work(&mut router, |router| {
             router.handle_note(note).and_then(|()| router.advance())
-        }));
+        });
+    }
+
+    /// Does work of the router's task on the calling thread.
+    fn work(&self, router: &mut Router, work: impl FnOnce(&mut Router) -> Result<(), RouterError>) {
+        let due = router.state.next_due();
+        let routed = catch_unwind(AssertUnwindSafe(|| work(router)));
         // The router's task sleeps until the earliest due time. Wake it if that time changed or if
         // the host is stopping.
         let is_awaited = router.stopping.is_some() || router.state.next_due() != due;
@@ -141,6 +147,42 @@ impl SharedRouter {
                 "it panicked while it routed".to_owned(),
             )))),
         }
+    }
+}
+
+/// Access to a running router.
+#[derive(Debug)]
+pub struct RouterHandle {
+    /// Channel for commands.
+    pub commands: mpsc::Sender<RouterCommand>,
+    pub shortcut: RouterShortcut,
+    /// Channel for the connections to other hosts that run attempts.
+    pub workers: mpsc::UnboundedSender<(u128, WorkerEvent)>,
+    /// The router's task. It returns the router's error, if there is one.
+    pub task: JoinHandle<Result<(), RouterError>>,
+    /// False while every queue has plenty of room. Then [`RouterCommand::FullQueue`] is not needed.
+    pub crowded: Arc<AtomicBool>,
+}
+
+/// Executes commands without waking the router's task.
+#[derive(Debug)]
+pub struct RouterShortcut(Weak<SharedRouter>);
+
+impl RouterShortcut {
+    /// Returns the command if the router is in use or stopping. It may overtake commands that were sent, so it must change nothing.
+    pub(crate) fn execute(&self, command: RouterCommand) -> Option<RouterCommand> {
+        let shared = self.0.upgrade();
+        let free = shared
+            .as_ref()
+            .and_then(|shared| Some((shared, shared.router.try_lock().ok()?)));
+        let Some((shared, mut router)) = free.filter(|(_, router)| router.stopping.is_none())
+        else {
+            return Some(command);
+        };
+        shared.work(&mut router, |router| {
+            router.advance().and_then(|()| router.command(command))
+        });
+        None
     }
 }
 
@@ -224,9 +266,11 @@ pub fn start(context: HostContext, results: Vec<Pattern>) -> Result<RouterHandle
         }
     });
     let (workers, events) = mpsc::unbounded_channel();
+    let shortcut = RouterShortcut(Arc::downgrade(&shared));
     let task = tokio::spawn(run(shared, inbox, noted, events, read_pieces));
     Ok(RouterHandle {
         commands,
+        shortcut,
         workers,
         task,
         crowded,
