@@ -11,7 +11,7 @@ use tikv_jemallocator::Jemalloc;
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 
-/// Returns freed memory to the operating system after a tenth of a second, on a separate thread.
+/// Returns freed memory to the operating system within a second, on a separate thread. Sooner, a busy host would fetch the same pages again and again.
 #[expect(
     unsafe_code,
     reason = "jemalloc reads its settings from a symbol of this name, before `main`"
@@ -19,4 +19,4 @@ static ALLOCATOR: Jemalloc = Jemalloc;
 // SAFETY: no other symbol has this name, and the value ends with a zero byte, as jemalloc expects.
 #[unsafe(export_name = "_rjem_malloc_conf")]
 pub(crate) static SETTINGS: &[u8] =
-    b"background_thread:true,narenas:4,dirty_decay_ms:100,muzzy_decay_ms:0\0";
+    b"background_thread:true,narenas:4,dirty_decay_ms:1000,muzzy_decay_ms:0\0";

@@ -5,9 +5,10 @@ use crate::ids;
 use crate::json::header;
 use crate::sight::Sight;
 use axum::Extension;
-use axum::extract::{FromRequestParts, Request, State};
-use axum::middleware::Next;
-use axum::response::Response;
+use axum::extract::{FromRequestParts, Request};
+use axum::handler::Handler;
+use axum::response::{IntoResponse as _, Response};
+use futures_util::future::{Either, Ready, ready};
 use http::request::Parts;
 use manes_api::{DeadLetter, ErrorCode, Scopes, TokenView};
 use manes_engine::content::event::Event;
@@ -125,19 +126,31 @@ pub fn authenticated_as(principal: &str) -> Extension<Principal> {
     })
 }
 
-/// Refuses the clients that a route does not admit.
-pub(crate) async fn admit(
-    State(access): State<Access>,
-    principal: Principal,
-    request: Request,
-    next: Next,
-) -> Result<Response, RouteError> {
+/// A handler that refuses the clients which its route does not admit.
+#[derive(Clone)]
+pub(crate) struct Admitting<H>(pub(crate) Access, pub(crate) H);
+
+impl<T, S, H: Handler<T, S>> Handler<T, S> for Admitting<H> {
+    type Future = Either<Ready<Response>, H::Future>;
+
+    fn call(self, request: Request, state: S) -> Self::Future {
+        let Self(access, handler) = self;
+        match admit(access, &request) {
+            Ok(()) => Either::Right(handler.call(request, state)),
+            Err(error) => Either::Left(ready(error.into_response())),
+        }
+    }
+}
+
+fn admit(access: Access, request: &Request) -> Result<(), RouteError> {
+    let principal: &Principal = request.extensions().get().ok_or_else(unauthenticated)?;
+    header(request.headers(), "Manes-User")?;
     match &principal.rights {
         Rights::Stranger if access != Access::Public => Err(unauthenticated()),
         Rights::Token(token) if !access.admits(&token.view.scopes) => {
             Err(principal.forbidden(&format!("use this route, which needs {}", access.needs())))
         }
-        _ => Ok(next.run(request).await),
+        _ => Ok(()),
     }
 }
 

@@ -12,7 +12,7 @@ use crate::openapi::{self, Document, RouteInfo};
 use crate::principal::Access::{self, Decide, Operate, Public, Read, Socket, Token, Topics};
 use crate::runs::protocols::{ag_ui, langgraph, mcp, openai, responses, use_chat};
 use crate::runs::{self, Dialect};
-use crate::state::{HostState, LedgerFolders, LedgerState};
+use crate::state::{CaseWriter, HostState, LedgerFolders, LedgerState};
 use crate::turns::{self, Turns};
 use crate::{dashboard, principal};
 use axum::Router;
@@ -41,7 +41,7 @@ macro_rules! methods {
         {
             Route {
                 info: RouteInfo { method: $method, path, access, about: "", headers: &[], describe: H::describe },
-                handler: routing::$function(handler).route_layer(from_fn_with_state(access, principal::admit)),
+                handler: routing::$function(principal::Admitting(access, handler)),
             }
         }
     )*};
@@ -79,7 +79,7 @@ const LAST: (&str, &str) = (
 );
 
 /// Routes with which clients start work.
-fn client_routes() -> Vec<Route<HostState>> {
+fn client_routes() -> Vec<Route<Arc<HostState>>> {
     vec![
         post("/v1/runs", Topics, runs::start).headers(&[KEY, USER, THREAD, LAST])
             .about("Submits an event, and streams its flow to the end. If the host stops first, the stream ends with an event `error`."),
@@ -106,7 +106,7 @@ fn client_routes() -> Vec<Route<HostState>> {
 }
 
 /// Routes for the clients of LangGraph Server.
-fn langgraph_routes() -> Vec<Route<HostState>> {
+fn langgraph_routes() -> Vec<Route<Arc<HostState>>> {
     use langgraph::{assistants, runs, threads};
     vec![
         get("/v1/langgraph/info", Topics, langgraph::info).about("Shows that the host works."),
@@ -242,7 +242,7 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
 }
 
 /// Routes about the work of a running host.
-fn work_routes() -> Vec<Route<HostState>> {
+fn work_routes() -> Vec<Route<Arc<HostState>>> {
     vec![
         post("/v1/decisions/{activation}", Decide, letters::decide)
             .about("Answers an activation that waits for people. `approve` and `refuse` need `--approve`, and `repeat`, `done` and `give-up` \
@@ -289,7 +289,7 @@ fn work_routes() -> Vec<Route<HostState>> {
 }
 
 /// Routes about the host itself.
-fn own_routes() -> Vec<Route<HostState>> {
+fn own_routes() -> Vec<Route<Arc<HostState>>> {
     vec![
         get("/v1/host", Token, host::show).about("The running host. The answer shows that the host works."),
         get(openapi::PATH, Public, openapi_file).about("This API as an OpenAPI 3.1 file."),
@@ -323,7 +323,7 @@ fn own_routes() -> Vec<Route<HostState>> {
     ]
 }
 
-fn host_routes() -> impl Iterator<Item = Route<HostState>> {
+fn host_routes() -> impl Iterator<Item = Route<Arc<HostState>>> {
     client_routes()
         .into_iter()
         .chain(langgraph_routes())
@@ -400,12 +400,21 @@ fn finished(router: Router) -> Router {
 /// The complete API of a host. Each listener adds a layer that authenticates its clients: see
 /// [`crate::Principal`].
 pub fn host_api(host: Arc<Host>, folders: LedgerFolders) -> Router {
+    host_api_with_cases(host, folders, None)
+}
+
+/// Like [`host_api`]. With `cases`, its clients can also make test cases.
+pub fn host_api_with_cases(
+    host: Arc<Host>,
+    folders: LedgerFolders,
+    cases: Option<CaseWriter>,
+) -> Router {
     let ledger = LedgerState {
         memory: Some(host.memory().clone()),
         ..LedgerState::new(host.ledger().clone(), folders)
     };
     let ledger_router = router(ledger_routes(), ledger.clone());
-    let state = HostState::new(host, ledger);
+    let state = Arc::new(HostState::new(host, ledger, cases));
     finished(ledger_router.merge(router(host_routes(), state.clone())))
         .layer(from_fn_with_state(Turns::default(), turns::take))
         .merge(served::router(state))

@@ -6,7 +6,9 @@ use crate::owed_answers::OwedAnswers;
 use crate::principal::Principal;
 use crate::recent_requests::Requests;
 use crate::watches::Watches;
-use manes_api::ErrorCode;
+use axum::extract::FromRef;
+use manes_api::{CaseFile, ErrorCode};
+use manes_format::ids::FlowId;
 use manes_ledger::Ledger;
 use manes_memory::Memory;
 use manes_runtime::host::Host;
@@ -67,6 +69,19 @@ impl LedgerState {
             .unwrap_or_else(|panic| Err(failed(&panic)))
     }
 
+    /// Like [`LedgerState::run`], for work that reads only records from the position `since` on. If they are in memory, that
+    /// takes less time than waking a thread.
+    pub(crate) async fn read_since<T: Send + 'static>(
+        &self,
+        since: Option<u64>,
+        work: impl FnOnce(&Arc<dyn Ledger>) -> Result<T, RouteError> + Send + 'static,
+    ) -> Result<T, RouteError> {
+        match since.is_some_and(|since| self.ledger.is_recent(since)) {
+            true => work(&self.ledger),
+            false => self.run(work).await,
+        }
+    }
+
     /// Like [`LedgerState::run`], when one of these turns is free.
     pub(crate) async fn run_in_turn<T: Send + 'static>(
         &self,
@@ -96,10 +111,21 @@ pub(crate) struct HostState {
     pub(crate) requests: Arc<Requests>,
     pub(crate) mcp_calls: McpCalls,
     pub(crate) owed_answers: OwedAnswers,
+    pub(crate) cases: Option<CaseWriter>,
+}
+
+/// Makes a test case of a flow. The error says why the flow cannot become one.
+pub type CaseWriter = fn(&Host, FlowId) -> Result<CaseFile, String>;
+
+/// Each layer around a route clones the route's state, so the routes share one.
+impl FromRef<Arc<Self>> for HostState {
+    fn from_ref(shared: &Arc<Self>) -> Self {
+        Self::clone(shared)
+    }
 }
 
 impl HostState {
-    pub(crate) fn new(host: Arc<Host>, ledger: LedgerState) -> Self {
+    pub(crate) fn new(host: Arc<Host>, ledger: LedgerState, cases: Option<CaseWriter>) -> Self {
         Self {
             watches: Watches::new(host.ledger().clone()),
             run_turns: Arc::new(Semaphore::new(
@@ -112,6 +138,7 @@ impl HostState {
             owed_answers: OwedAnswers::default(),
             host,
             ledger,
+            cases,
         }
     }
 }

@@ -67,20 +67,15 @@ enum HostAddress {
 
 /// The API of a host in this process, for clients on the command line.
 fn api(global: &Global, host: Arc<Host>) -> anyhow::Result<Router> {
-    Ok(for_commands(routes(global, host)?))
+    Ok(for_commands(host_api(host, folders(global)?)))
 }
 
-/// The API of a host in this process, without the authentication of its clients.
-pub(crate) fn routes(global: &Global, host: Arc<Host>) -> anyhow::Result<Router> {
-    Ok(host_api(host, folders(global)?))
-}
-
-/// The same routes, for clients on the command line.
+/// These routes, for clients on the command line.
 pub(crate) fn for_commands(routes: Router) -> Router {
     routes.layer(authenticated_as(PRINCIPAL))
 }
 
-fn folders(global: &Global) -> anyhow::Result<LedgerFolders> {
+pub(crate) fn folders(global: &Global) -> anyhow::Result<LedgerFolders> {
     Ok(LedgerFolders {
         ledger: paths::ledger(global),
         home: paths::home()?,

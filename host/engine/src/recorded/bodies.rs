@@ -96,6 +96,9 @@ impl CallBody {
     /// True if the call with this body has a note with this name.
     #[must_use]
     pub fn has_note(bytes: &[u8], name: &str) -> bool {
+        if memchr::memmem::find(bytes, name.as_bytes()).is_none() {
+            return false;
+        }
         let notes = Self::decode(bytes).ok().and_then(|body| body.notes);
         notes.is_some_and(|notes| notes.get(name).is_some())
     }

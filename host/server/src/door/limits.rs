@@ -170,13 +170,10 @@ pub(super) async fn read_body<T>(
 /// # Errors
 /// The limit that the text exceeds.
 pub fn check_shape(json: &[u8]) -> Result<(), String> {
-    let (mut depth, mut values, mut is_text) = (0_usize, 0, false);
-    let mut bytes = json.iter();
-    while let Some(byte) = bytes.next() {
+    let (mut depth, mut values, mut rest) = (0_usize, 0, json);
+    while let Some(byte) = rest.split_off_first() {
         match byte {
-            b'\\' if is_text => drop(bytes.next()),
-            b'"' => is_text = !is_text,
-            _ if is_text => {}
+            b'"' => rest = after_text(rest),
             b'[' | b'{' => (depth, values) = (depth + 1, values + 1),
             b']' | b'}' => depth = depth.saturating_sub(1),
             b',' => values += 1,
@@ -192,4 +189,38 @@ pub fn check_shape(json: &[u8]) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// What follows the JSON string whose content begins here.
+fn after_text(mut rest: &[u8]) -> &[u8] {
+    while let Some(found) = memchr::memchr2(b'"', b'\\', rest) {
+        match rest.get(found..).unwrap_or_default() {
+            [b'"', after @ ..] => return after,
+            escape => rest = escape.get(2..).unwrap_or_default(),
+        }
+    }
+    &[]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brackets_count_only_outside_of_strings() {
+        let deep = "[".repeat(DEPTH_MAX + 1);
+        for (before, is_text) in [
+            (r#"""#, true),
+            (r#""\""#, true),
+            (r#""\\""#, false),
+            (r#""a""#, false),
+        ] {
+            assert_eq!(
+                check_shape(format!("{before}{deep}").as_bytes()).is_ok(),
+                is_text,
+                "{before}"
+            );
+        }
+        assert!(check_shape(br#""\"#).is_ok());
+    }
 }

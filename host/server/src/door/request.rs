@@ -50,7 +50,7 @@ impl Entrance {
         request: Request<Body>,
         place: Option<Arc<Place>>,
     ) -> impl Future<Output = Response> + use<> {
-        passing::with_grace(async move { self.respond(request, place).await })
+        passing::with_grace(Box::pin(async move { self.respond(request, place).await }))
     }
 
     async fn respond(&self, request: Request<Body>, place: Option<Arc<Place>>) -> Response {
@@ -63,7 +63,7 @@ impl Entrance {
                 ErrorCode::Stopping,
                 "this partition has not caught up with partition 0; the log of its leader says why",
             )),
-            true => self.of_stranger(head, &mut body).await,
+            true => Box::pin(self.of_stranger(head, &mut body)).await,
             false => self.of_token(head, &mut body, place).await,
         };
         if has_sent_body && !body.is_end_stream() {
@@ -98,7 +98,7 @@ impl Entrance {
         let partitions = self.host.manifest().partition.map_or(1, |own| own.count);
         // No token of the host has a dot.
         let signed_in = match secret.contains('.') && !self.host.manifest().sign_in.is_empty() {
-            true => Some(self.issuers.check(&self.host, secret).await?),
+            true => Some(Box::pin(self.issuers.check(&self.host, secret)).await?),
             false => None,
         };
         let token = match &signed_in {

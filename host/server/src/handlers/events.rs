@@ -42,6 +42,15 @@ pub(crate) struct Submitted {
     pub(crate) known: Option<Subscriptions>,
 }
 
+impl Submitted {
+    fn new(host: &Host, receipt: SubmissionReceipt, routes: Routes) -> Self {
+        let known = receipt
+            .new
+            .then(|| Subscriptions::new(host.manifest(), routes));
+        Self { receipt, known }
+    }
+}
+
 /// The id of an event in the header `Idempotency-Key`.
 pub(crate) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, RouteError> {
     match header(headers, "Idempotency-Key")? {
@@ -62,6 +71,21 @@ pub(crate) async fn record(
     check(host, client, request).await?.record(host).await
 }
 
+/// Like [`record`], for a client that waits for the end of the flow.
+pub(crate) async fn record_awaited(
+    host: &Arc<Host>,
+    client: &Principal,
+    request: SubmitRequest,
+) -> Result<Submitted, RouteError> {
+    let has_thread = request.thread.is_some();
+    let checked = check(host, client, request).await?;
+    if has_thread {
+        return Box::pin(checked.record(host)).await;
+    }
+    let receipt = host.submit_awaited(checked.submission).await?;
+    Ok(Submitted::new(host, receipt, checked.routes))
+}
+
 /// An event that a client may submit.
 pub(crate) struct Checked {
     pub(crate) submission: Submission,
@@ -73,10 +97,7 @@ pub(crate) struct Checked {
 impl Checked {
     pub(crate) async fn record(self, host: &Arc<Host>) -> Result<Submitted, RouteError> {
         let receipt = submit_from(host, self.submission, self.page).await?;
-        let known = receipt
-            .new
-            .then(|| Subscriptions::new(host.manifest(), self.routes));
-        Ok(Submitted { receipt, known })
+        Ok(Submitted::new(host, receipt, self.routes))
     }
 }
 
@@ -215,7 +236,10 @@ pub(crate) async fn submit(
         .unwrap_or_else(random_id);
     request.id = Some(id.clone());
     let wait_ms = request.wait_ms;
-    let Submitted { receipt, known } = record(&host, &client, request).await?;
+    let Submitted { receipt, known } = match wait_ms {
+        Some(1..) => record_awaited(&host, &client, request).await?,
+        _ => Box::pin(record(&host, &client, request)).await?,
+    };
     let outcome = match wait(&host, &receipt, wait_ms).await {
         Err(HostError::Stopped) => {
             let message = format!(
@@ -382,6 +406,7 @@ async fn outcome(
     sight: &Sight,
 ) -> Result<FlowOutcome, RouteError> {
     let SubmissionReceipt { flow, index, .. } = *receipt;
+    let since = known.as_ref().map(|_| index);
     let read = move |ledger: &_| -> Result<(FlowRecord, [[u64; 2]; 2]), RouteError> {
         let mut record = match known {
             Some(known) => query::gather_from(ledger, flow, index, known)?,
@@ -403,7 +428,7 @@ async fn outcome(
         }
         Ok((record, used))
     };
-    let (mut record, [used, input]) = ledger.run(read).await?;
+    let (mut record, [used, input]) = ledger.read_since(since, read).await?;
     sight.choose_answers(&mut record);
     let mut flow = query::view(flow, &record);
     [flow.tokens, flow.cost] = used;

@@ -11,11 +11,10 @@ pub(crate) use response::BreaksOff;
 
 use crate::error::RouteError;
 use crate::handlers::events::{self, Submitted};
-use crate::principal::{self, Access, DASHBOARD, Principal};
+use crate::principal::{Access, Admitting, DASHBOARD, Principal};
 use crate::state::HostState;
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
 use http::{StatusCode, Version};
@@ -28,6 +27,7 @@ use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
 use pieces::{Attempt, Pieces};
 use request::Address;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -41,10 +41,9 @@ const WAIT_MAX: Duration = Duration::from_secs(300);
 const FIRST_LOOK: Duration = Duration::from_millis(20);
 
 /// The route for all methods and paths of the components, which the OpenAPI file cannot describe.
-pub(crate) fn router(state: HostState) -> Router {
-    let serve = any(serve).layer(from_fn_with_state(Access::Topics, principal::admit));
+pub(crate) fn router(state: Arc<HostState>) -> Router {
     Router::new()
-        .route("/v1/http/{*path}", serve)
+        .route("/v1/http/{*path}", any(Admitting(Access::Topics, serve)))
         .with_state(state)
 }
 
@@ -91,7 +90,7 @@ async fn serve(
         None => "GET /v1/flows/FLOW shows its response later",
     };
     let is_repeatable = event.id.is_some();
-    let submitted = events::record(&state.host, &client, event).await?;
+    let submitted = events::record_awaited(&state.host, &client, event).await?;
     let (host, receipt) = (&state.host, submitted.receipt);
     let unfinished = |why: &str| {
         let message = format!("flow {} {why}, and goes on; {advice}", receipt.flow.short());
@@ -116,7 +115,7 @@ async fn serve(
     let pieces = || Pieces::new(state.clone(), client.clone(), receipt, agent.clone());
     let answer = async {
         let open = tokio::select! {
-            begun = async { pieces().begun().await }, if streams => {
+            begun = async { Box::pin(pieces().begun()).await }, if streams => {
                 let (response, pieces) = begun?;
                 return response::for_client(response, Some(pieces.body(!is_repeatable)), &address, &head);
             }
@@ -179,6 +178,7 @@ async fn emitted(
 ) -> Result<(content::Response, Attempt), RouteError> {
     let topic = response_topic(topic.as_ref());
     let (receipt, known, agent) = (submitted.receipt, submitted.known.clone(), agent.to_owned());
+    let since = known.as_ref().map(|_| receipt.index);
     let read = move |ledger: &_| {
         let record = match known {
             Some(known) => query::gather_from(ledger, receipt.flow, receipt.index, known)?,
@@ -202,5 +202,5 @@ async fn emitted(
         };
         response.ok_or_else(|| RouteError::new(ErrorCode::Failed, why()))
     };
-    state.ledger.run(read).await
+    state.ledger.read_since(since, read).await
 }

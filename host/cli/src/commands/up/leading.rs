@@ -69,8 +69,8 @@ pub(super) async fn run(
         dashboard: observers.dashboard_link(),
         ..process.links.clone()
     };
-    let routes = client::routes(global, host.clone())?;
-    let routes = manes_server::with_cases(routes, crate::commands::test::lasting_case);
+    let cases = Some(crate::commands::test::lasting_case as _);
+    let routes = manes_server::host_api_with_cases(host.clone(), client::folders(global)?, cases);
     let (member, partitions) = Box::pin(partition::join(global, &host, &routes, shared.as_ref()))
         .await?
         .unzip();
