@@ -228,7 +228,7 @@ impl MemoryInstance {
     async fn get(&self, key: &str) -> Result<Json, Refusal> {
         check_key(key, false)?;
         let full = self.attempt().full_memory_key(key)?;
-        let entries = self.memory.entries().await?;
+        let entries = self.memory.for_lookup().await?;
         if let Some(change) = self.changed(&full) {
             let (version, _) = entries.version(&full)?;
             let value = value_after(&entries, &full, &change)?;

@@ -58,6 +58,27 @@ impl Memory {
 
     /// The entries, with all changes that are in the ledger. They are never `None`.
     async fn current(&self) -> Result<MutexGuard<'_, Option<Entries>>, MemoryError> {
+        let entries = self.opened().await?;
+        if let Some(Entries { database }) = &*entries
+            && !database.is_autocommit()
+        {
+            database.execute_batch("COMMIT")?;
+        }
+        Ok(entries)
+    }
+
+    /// The entries, for reading single ones. Beginning a transaction takes longer than such a read, so it stays open until the
+    /// entries are used in another way.
+    pub(crate) async fn for_lookup(&self) -> Result<MappedMutexGuard<'_, Entries>, MemoryError> {
+        let entries = MutexGuard::try_map(self.opened().await?, Option::as_mut)
+            .map_err(|_| LedgerError::Closed)?;
+        if entries.database.is_autocommit() {
+            entries.database.execute_batch("BEGIN")?;
+        }
+        Ok(entries)
+    }
+
+    async fn opened(&self) -> Result<MutexGuard<'_, Option<Entries>>, MemoryError> {
         let mut entries = self.entries.lock().await;
         if entries.is_none() {
             // Only durable records can be found.

@@ -494,7 +494,11 @@ impl Grants {
                 }
             }
             CallFacts::Memory { key, access, value } => {
-                let arguments = memory_arguments(key, *access, value.as_deref());
+                // Building them takes longer than the rest of the decision.
+                let arguments = match self.memory.iter().all(|rule| rule.conditions().is_empty()) {
+                    true => Json::Null,
+                    false => memory_arguments(key, *access, value.as_deref()),
+                };
                 rule::decide(&self.memory, "memory", facts, key, &arguments, evidence)
             }
             CallFacts::Socket { .. } => Decision::never("sockets are not available".to_owned()),
