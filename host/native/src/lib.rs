@@ -14,9 +14,11 @@ mod process;
 mod route;
 mod setup;
 mod site;
+mod spare;
 mod transcript;
 mod turn;
 
 pub use setup::{Purpose, Setup};
 pub use site::close;
+pub use spare::keep_spares;
 pub use turn::NativeHost;

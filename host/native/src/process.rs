@@ -45,6 +45,8 @@ pub(crate) struct Start {
     /// Equal for all processes of a turn.
     pub(crate) key: String,
     pub(crate) first_line: String,
+    /// The first line of a spare process, if the turn may use one.
+    pub(crate) spare_line: Option<String>,
     pub(crate) secrets: Vec<SecretValue>,
     pub(crate) rules: OwnRules,
     pub(crate) heard: LastHeard,
@@ -64,6 +66,8 @@ pub(crate) struct Process {
     lines: mpsc::UnboundedSender<String>,
     logins: Logins,
     watch: Arc<Mutex<Option<Watch>>>,
+    /// The site and the first line of the next spare process.
+    successor: Option<(Arc<Site>, String)>,
     _tasks: JoinSet<()>,
 }
 
@@ -83,8 +87,17 @@ impl Process {
         let site = start.site;
         let starting = site.starting.clone().acquire_owned().await.ok();
         let memory = capacity.reserve(site.usual_bytes()).await;
-        let cell = timeout(LOADING_MAX, site.cells.start(&start.key)).await;
-        let cell = cell.map_err(|_| "its libraries have not loaded in five minutes")??;
+        let spare = match &start.spare_line {
+            Some(line) => site.spare.take(line).await,
+            None => None,
+        };
+        let cell = match spare {
+            Some(cell) => cell,
+            None => timeout(LOADING_MAX, site.cells.start(&start.key))
+                .await
+                .map_err(|_| "its libraries have not loaded in five minutes")??,
+        };
+        let successor = start.spare_line.map(|line| (site.clone(), line));
 
         let (sender, news) = mpsc::channel(16);
         let (lines, unsent) = mpsc::unbounded_channel();
@@ -130,6 +143,7 @@ impl Process {
             lines,
             logins: start.logins.unwrap_or_default(),
             watch,
+            successor,
             _tasks: tasks,
         };
         process.write(start.first_line);
@@ -147,6 +161,13 @@ impl Process {
             .lock()
             .iter_mut()
             .for_each(|watch| watch.starting = None);
+    }
+
+    /// Starts a spare process. Nothing limits its time, so call this only after the program has shown that it loads.
+    pub(crate) fn prepare_successor(&mut self) {
+        if let Some((site, line)) = self.successor.take() {
+            tokio::spawn(async move { site.spare.fill(&site.cells, line).await });
+        }
     }
 
     pub(crate) fn answer(&mut self, answer: &Answer) {

@@ -109,6 +109,15 @@ impl Setup {
         self.section.reaches_outside() && !self.section.repeats && !self.purpose.is_sealed()
     }
 
+    /// True if a process that starts before its turn can neither change anything nor see an outdated folder. Without bubblewrap,
+    /// its paths depend on the turn.
+    pub(crate) fn may_start_early(&self) -> bool {
+        self.purpose == Purpose::Live
+            && self.method == Method::Bubblewrap
+            && self.granted.is_empty()
+            && !self.section.reaches_outside()
+    }
+
     /// What a sealed program could miss without the host noticing.
     pub(crate) fn unnoticed_lack(&self) -> Option<String> {
         let folder = self

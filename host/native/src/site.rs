@@ -2,6 +2,7 @@
 //! parent that has loaded its libraries.
 
 use crate::authority::Authority;
+use crate::spare::Spare;
 use manes_engine::content::native::BuiltProgram;
 use manes_format::ids::Digest;
 use manes_process::{Cells, Layout, unpack};
@@ -30,6 +31,7 @@ struct Known {
 }
 
 pub(crate) struct Site {
+    pub(crate) spare: Spare,
     pub(crate) cells: Cells,
     pub(crate) authority: Arc<Authority>,
     /// Bounds the processes that are starting. If all started at once, each would miss its deadline.
@@ -89,6 +91,7 @@ impl Site {
         }
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
         Ok(Self {
+            spare: Spare::default(),
             cells: Cells::new(Layout {
                 code,
                 template,

@@ -7,6 +7,7 @@ use crate::news::News;
 use crate::process::{Process, Start};
 use crate::setup::{Purpose, Setup};
 use crate::site::Site;
+use crate::spare;
 use crate::transcript::{Answer, CANCEL, END, Message, Transcript, UNASKED};
 use manes_engine::abort::AbortReason;
 use manes_engine::content::native::{BuiltProgram, section};
@@ -197,6 +198,9 @@ impl Turn {
                     }
                     let number = self.transcript.last_id + 1;
                     process.expect(number, reply);
+                    if request.kind == END {
+                        process.prepare_successor();
+                    }
                     messages.push(self.transcript.add(number, request));
                     break;
                 }
@@ -301,6 +305,7 @@ impl Turn {
                 setup.layout(built, &self.guest.grants, env)?,
             )?,
             key: key.short(),
+            spare_line: spare::line_for(&line).filter(|_| built.spare && setup.may_start_early()),
             first_line: Json::from(line).to_string(),
             secrets: secrets.clone(),
             logins: built

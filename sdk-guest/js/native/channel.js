@@ -18,6 +18,10 @@ const inbox = [];
 let unfinished = '';
 /** @type {(answer: Answer) => void} */
 let listener = () => {};
+/** @type {any} The latest line that describes the turn. */
+let described;
+/** @type {Array<() => void>} */
+const preparations = [];
 
 /** @type {any} */
 const socket = new Socket(/** @type {object} */ ({ fd, onread: { buffer, callback: accept } }));
@@ -32,8 +36,12 @@ function accept(size) {
   const lines = decoder.write(buffer.subarray(0, size)).split('\n');
   lines[0] = unfinished + lines[0];
   unfinished = String(lines.pop());
-  for (const line of lines) {
-    inbox.push(JSON.parse(line));
+  for (const line of lines.map((text) => JSON.parse(text))) {
+    if (line.config) {
+      described = line;
+      continue;
+    }
+    inbox.push(line);
     // The program handles one answer after the other, however closely they have arrived.
     withoutTask(() => setImmediate(() => inbox.length > 0 && listener(inbox.shift())));
   }
@@ -52,18 +60,21 @@ function blocking(transfer) {
   }
 }
 
+const readMore = () => accept(blocking(() => readSync(fd, buffer)));
+
 /** @param {object} line */
 export function send(line) {
+  turn();
   const bytes = Buffer.from(`${JSON.stringify(line)}\n`);
   for (let sent = 0; sent < bytes.length;) sent += blocking(() => writeSync(fd, bytes, sent));
 }
 
-/** @param {number} [id] Blocks until the next line for this request is there. */
+/** @param {number} id Blocks until the next line for this request is there. */
 export function receive(id) {
   for (;;) {
     const index = inbox.findIndex((line) => line.id === id);
     if (index >= 0) return inbox.splice(index, 1)[0];
-    accept(blocking(() => readSync(fd, buffer)));
+    readMore();
   }
 }
 
@@ -75,5 +86,26 @@ export function listen(handle) {
 /** @param {boolean} isWaiting Whether Node has to stay alive for an answer. */
 export const keepAlive = (isWaiting) => void socket[isWaiting ? 'ref' : 'unref']();
 
-/** @type {{ event: object, attempt: number, seed: string, time: number, env: Record<string, string>, config: Record<string, string>, real_random: boolean, credentials?: string[] }} */
-export const turn = receive();
+/** @param {() => boolean} isEnough */
+function describedOnce(isEnough) {
+  while (!isEnough()) readMore();
+  return described;
+}
+
+/** @type {{ env: Record<string, string>, config: Record<string, string>, real_random: boolean, credentials?: string[] }} What all turns share. */
+export const setup = describedOnce(() => described);
+
+/**
+ * A spare process starts before its turn, and blocks here. So nothing of the turn is known earlier than without a spare, and
+ * nothing leaves the process earlier.
+ *
+ * @returns {{ event: object, attempt: number, seed: string, time: number }}
+ */
+export function turn() {
+  if (!described.event) describedOnce(() => described.event);
+  while (preparations.length > 0) preparations.shift()?.();
+  return described;
+}
+
+/** @param {() => void} prepare It runs before anything else learns of the turn. */
+export const beforeTurn = (prepare) => void preparations.push(prepare);

@@ -1,5 +1,6 @@
 // Shows the program the recorded time of its task. Timers keep the real clock.
 
+import { turn } from './channel.js';
 import { moment, pass } from './moments.js';
 import { wrap } from './wrap.js';
 
@@ -10,6 +11,7 @@ const READINGS_PER_MS = 20;
 export const realMs = performance.now.bind(performance);
 
 function now() {
+  turn();
   moment.readings += 1;
   if (moment.readings > READINGS_MAX && moment.readings % READINGS_PER_MS === 0) pass(1);
   return moment.time;
@@ -17,15 +19,15 @@ function now() {
 
 export function holdClock() {
   // Some libraries take a reading of 0 for none.
-  const origin = moment.time - 1;
+  const origin = () => turn().time - 1;
   Date.now = now;
   globalThis.Date = Date.prototype.constructor = new Proxy(Date, {
     apply: (Real) => new Real(now()).toString(),
     construct: (Real, given, kind) =>
       Reflect.construct(Real, given.length > 0 ? given : [now()], kind),
   });
-  performance.now = () => now() - origin;
-  Object.defineProperty(performance, 'timeOrigin', { value: origin });
+  performance.now = () => now() - origin();
+  Object.defineProperty(performance, 'timeOrigin', { get: origin });
 
   const formats = Intl.DateTimeFormat.prototype;
   const formatOf = Object.getOwnPropertyDescriptor(formats, 'format')?.get;
@@ -37,6 +39,7 @@ export function holdClock() {
   });
   wrap(formats, 'formatToParts', (real, [date = now()]) => real(date));
   wrap(Atomics, 'wait', (real, given) => {
+    turn();
     const outcome = real(...given);
     if (outcome === 'timed-out') pass(Math.max(0, Math.ceil(given[3])));
     return outcome;

@@ -34,12 +34,8 @@ export class Ending {
   #hasExited = false;
   #isStoring = false;
 
-  /**
-   * @param {import('../index.js').Event} event
-   * @param {boolean} prints Whether the program runs as a script.
-   */
-  constructor(event, prints) {
-    this.event = event;
+  /** @param {boolean} prints Whether the program runs as a script. */
+  constructor(prints) {
     this.prints = prints;
     process.exit = (code = process.exitCode) => {
       this.#exit(Number(code ?? 0));
@@ -50,6 +46,10 @@ export class Ending {
       if (process.listenerCount('uncaughtException') === 1) this.fail(error);
     });
     process.on('beforeExit', () => awaitsQuiet || this.#idle());
+  }
+
+  get event() {
+    return /** @type {import('../index.js').Event} */ (activation.event);
   }
 
   #idle() {

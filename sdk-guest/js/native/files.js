@@ -7,13 +7,16 @@ import { concealed, hasCredential } from '../program/credentials.js';
 import { atEnd } from '../program/ending.js';
 import { load, store } from '../program/frameworks/stored.js';
 import { keptPrefix } from '../program/lending.js';
-import { turn } from './channel.js';
+import { beforeTurn, turn } from './channel.js';
 import { HOME, ROOT } from './layer/source.js';
 import { wrap } from './wrap.js';
 
 const NAMES_MAX = 3;
 const CACHES = ['.cache', '.npm', 'node_modules'];
 const { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } = fs;
+
+/** @param {fs.Stats} stats */
+const stampOf = ({ size, mtimeMs, ctimeMs }) => `${size} ${mtimeMs} ${ctimeMs}`;
 
 /** @type {(root: string, granted: string[], shown?: string) => Map<string, string>} Returns a text for each file that changes with it. */
 function stampsIn(root, granted, shown = '') {
@@ -25,8 +28,7 @@ function stampsIn(root, granted, shown = '') {
       if (CACHES.includes(name) || granted.includes(path)) continue;
       const stats = lstatSync(join(root, path), { throwIfNoEntry: false });
       if (stats?.isDirectory() && stats.dev === dev) folders.push(path);
-      else if (stats?.isFile())
-        stamps.set(join(shown, path), `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`);
+      else if (stats?.isFile()) stamps.set(join(shown, path), stampOf(stats));
     }
   }
   return stamps;
@@ -59,8 +61,13 @@ export function continueFiles(granted) {
   const foreign = hasHome ? granted : [...granted, HOME];
 
   // The times of files reach prompts, so they must be the same in a process that catches up.
-  for (const path of stamps().keys()) setTime(fileAt(path), turn.time);
-  const [given, prefix] = [stamps(), keptPrefix('files')];
+  const given = stamps();
+  beforeTurn(() => {
+    const untouched = [...stamps()].filter(([path, stamp]) => stamp === given.get(path));
+    for (const [path] of untouched) setTime(fileAt(path), turn().time);
+    for (const [path] of untouched) given.set(path, stampOf(lstatSync(fileAt(path))));
+  });
+  const prefix = keptPrefix('files');
   /** @type {Array<[path: string, base64?: string, isExecutable?: boolean, time?: number]>} */
   const stored = (prefix && load(prefix)) || [];
   const own = stored.filter(
@@ -68,7 +75,7 @@ export function continueFiles(granted) {
       !foreign.some((folder) => (folder ? path.startsWith(`${folder}/`) : !path.startsWith(HOME))),
   );
   for (const [path] of own) if (existsSync(fileAt(path))) rmSync(fileAt(path), { recursive: true });
-  for (const [path, base64, isExecutable, time = turn.time] of own) {
+  for (const [path, base64, isExecutable, time = turn().time] of own) {
     if (base64 === undefined) continue;
     mkdirSync(dirname(fileAt(path)), { recursive: true });
     writeFileSync(fileAt(path), base64, { encoding: 'base64', mode: isExecutable ? 0o755 : 0o644 });

@@ -25,6 +25,7 @@ import { BUNDLE, evaluate, isScript, program, sdk } from './layer/source.js';
 import { hookProcesses } from './processes.js';
 import { hookServers, webServers } from './servers.js';
 import { watchSockets } from './sockets.js';
+import { holdBackUntilTurn } from './spare.js';
 import { prepareStackTrace } from './stack.js';
 import { hookTerminal } from './terminal.js';
 import { watchWorkers } from './unruled.js';
@@ -47,9 +48,13 @@ export function serve(modules) {
   Object.assign(program, built, { code: readFileSync(BUNDLE, 'utf8') });
   Object.assign(sdk, modules);
   endBuild();
-  const event = (activation.event = received(fromWire(turn.event, EVENT)));
+  /** @type {typeof activation.event} */
+  let event;
+  Object.defineProperty(activation, 'event', {
+    get: () => (event ??= received(fromWire(turn().event, EVENT))),
+  });
   const { args, route } = settings();
-  const ending = new Ending(event, !route && (isScript() || args !== undefined));
+  const ending = new Ending(!route && (isScript() || args !== undefined));
   setImmediate(() => run(built, ending).catch((error) => ending.fail(error)));
 }
 
@@ -71,6 +76,7 @@ function prepareNode(built) {
   hookProcesses();
   hookServers();
   hookTerminal();
+  holdBackUntilTurn();
   watchSockets();
   watchTimers();
   watchWithheld();
@@ -80,15 +86,16 @@ function prepareNode(built) {
 
 /** @type {(built: Built, ending: Ending) => Promise<void>} */
 async function run(built, ending) {
-  const { event, prints } = ending;
+  const { prints } = ending;
   prepareNode(built);
   loadIds();
-  if (prints) beginScript(event);
+  if (prints) beginScript(ending.event);
   if (settings().only_load) {
     await tryLoading(own, handlerOf);
     return ending.report('ok', []);
   }
   const { entry: root } = await evaluate(own);
+  const { event } = ending;
   const entry = isScript() ? root : await entryOf(root);
   if (!prints)
     return ending.answer(await answer(settings().route ? await handlerOf(entry) : entry, event));

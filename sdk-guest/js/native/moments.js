@@ -53,12 +53,29 @@ export function withoutTask(work) {
 }
 
 /** @param {number} time That of the turn's start. */
-export function followTasks(time) {
+export function beginAt(time) {
   first.time = time;
-  /** @type {Moment[]} */
-  const outer = [];
-  createHook({
+}
+
+/** Work that neither waits for anything outside of the process nor takes a chosen time. */
+const LOCAL = /^(FILEHANDLE|FSREQ|Immediate$|Microtask$|PIPEWRAP$|TickObject$)/;
+/** @type {Moment[]} */
+const outer = [];
+
+/** @param {any} resource A promise, or another source of callbacks, whose callback begins. */
+function enter(resource) {
+  outer.push(moment);
+  moment = afterCauses(joined(moment, resource[MOMENT]), resource[CAUSES]);
+}
+
+const leave = () => void (moment = outer.pop() ?? first);
+
+/** @param {() => unknown} awaitTurn */
+function followCallbacks(awaitTurn) {
+  const hook = createHook({
     init(_id, type, _trigger, /** @type {any} */ resource) {
+      if (type === 'PROMISE') return;
+      if (!LOCAL.test(type)) awaitTurn();
       resource[MOMENT] = moment;
       if (type === 'Timeout') resource[IS_TIMER] = true;
     },
@@ -68,16 +85,33 @@ export function followTasks(time) {
         const due = resource[MOMENT].time + Math.ceil(resource._idleTimeout);
         resource[MOMENT] = momentOf(resource[MOMENT], { time: due });
       }
-      outer.push(moment);
-      moment = afterCauses(joined(moment, resource[MOMENT]), resource);
+      if (!(CAUSES in resource)) enter(resource);
     },
-    after: () => void (moment = outer.pop() ?? first),
-  }).enable();
+    after: () => void (CAUSES in executionAsyncResource() || leave()),
+  });
+  // Node would give each promise two ids and a place on a stack, and has no option against that. It still does so once the
+  // program uses such hooks itself.
+  const { createHook: real } = promiseHooks;
+  promiseHooks.createHook = () => () => {};
+  hook.enable();
+  promiseHooks.createHook = real;
+}
+
+/** @param {() => unknown} awaitTurn It blocks until the turn has begun. */
+export function followTasks(awaitTurn) {
+  followCallbacks(awaitTurn);
   promiseHooks.createHook({
-    init: (/** @type {any} */ promise, parent) => void (promise[CAUSES] = parent),
+    init(/** @type {any} */ promise, parent) {
+      promise[MOMENT] = moment;
+      promise[CAUSES] = parent;
+    },
+    before: enter,
+    after: leave,
     settled(/** @type {any} */ promise) {
-      Reflect.set(promise, MOMENT, afterCauses(moment, promise));
-      Reflect.set(promise, CAUSES, undefined);
+      const [causes, settled] = [promise[CAUSES], afterCauses(moment, promise[CAUSES])];
+      // The promise may be frozen.
+      if (settled !== promise[MOMENT]) Reflect.set(promise, MOMENT, settled);
+      if (causes) Reflect.set(promise, CAUSES, undefined);
     },
   });
   // Their results would otherwise follow only the promise that happens to settle last.
@@ -91,8 +125,8 @@ export function followTasks(time) {
   }
 }
 
-/** @type {(start: Moment, promise: any) => Moment} */
-const afterCauses = (start, { [CAUSES]: causes }) =>
+/** @type {(start: Moment, causes: any) => Moment} */
+const afterCauses = (start, causes) =>
   Array.isArray(causes)
     ? causes.reduce(
         (all, one) => (one instanceof Promise ? joined(all, Reflect.get(one, MOMENT)) : all),

@@ -2,16 +2,17 @@
 
 import crypto from 'node:crypto';
 import { seeded } from '../component/random.js';
+import { turn } from './channel.js';
 import { moment } from './moments.js';
 import { wrap } from './wrap.js';
 
-/** @type {(seed: string, keepsCrypto: boolean) => void} */
-export function seedRandom(seed, keepsCrypto) {
+/** @type {(keepsCrypto: boolean) => void} */
+export function seedRandom(keepsCrypto) {
   /** @type {(size: number, draw?: number) => Buffer} */
   const bytes = (size, draw = (moment.stream.draws += 1)) =>
     crypto
       .createHash('shake256', { outputLength: size })
-      .update(`${seed}/${moment.stream.name}/${draw}`)
+      .update(`${turn().seed}/${moment.stream.name}/${draw}`)
       .digest();
   function generator() {
     const [a, b, c, counter] = new Uint32Array(new Uint8Array(bytes(16, 0)).buffer);

@@ -40,6 +40,7 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
         ));
     }
     partition::check(global, &args)?;
+    manes_native::keep_spares();
     let mut process = Process::open(global, &args).await?;
     if process.parts.role.is_some() {
         // A standby prints no other line with its ports.

@@ -20,6 +20,8 @@ pub struct BuiltProgram {
     pub needs: Vec<String>,
     pub interpreter: String,
     pub forks: bool,
+    /// True if the command can start before its turn.
+    pub spare: bool,
     /// True if the host hides its logins and judges its model requests. A program of version 0.5.0 has to catch up with records
     /// that were written without that.
     pub relies_on_host: bool,

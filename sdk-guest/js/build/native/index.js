@@ -82,6 +82,7 @@ export async function buildNative(tools, main, name, ownTools) {
     interpreter: `Node ${program.node}`,
     libraries: Object.fromEntries(packages.map((one) => [one.name, one.version])),
     forks: false,
+    spare: true,
     relies_on_host: true,
   });
   const manifests = packages.map(({ folder }) => join(folder, 'package.json'));

@@ -1,13 +1,13 @@
 // `#host`: the settings and the log.
 
-import { send, turn } from '../channel.js';
+import { send, setup, turn } from '../channel.js';
 import { finish, start } from '../requests.js';
 import { pascal } from '../wire.js';
 
 /** @type {Map<string, string | undefined>} */
-const known = new Map(['manes.program', 'manes.models'].map((key) => [key, turn.config[key]]));
+const known = new Map(['manes.program', 'manes.models'].map((key) => [key, setup.config[key]]));
 
-export const attempt = () => turn.attempt;
+export const attempt = () => turn().attempt;
 
 /** @param {string} key */
 export function config(key) {

@@ -1,7 +1,7 @@
-import { turn } from '../channel.js';
+import { setup } from '../channel.js';
 
 export * as relay from '#relay';
 
-const granted = Object.entries({ ...process.env, ...turn.env });
+const granted = Object.entries({ ...process.env, ...setup.env });
 
 export const getEnvironment = () => granted;

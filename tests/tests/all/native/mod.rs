@@ -21,6 +21,7 @@ mod forks;
 mod judged;
 mod logins;
 mod services;
+mod spares;
 
 use crate::cli::cmd::{Cmd, Ran, until};
 use crate::cli::desk::Desk;
