@@ -186,6 +186,10 @@ impl Up {
         self.running.process()
     }
 
+    pub(crate) fn signal(&self, name: &str) {
+        self.running.signal(name);
+    }
+
     /// Standard error so far.
     pub(crate) fn errors(&self) -> String {
         self.running.errors()

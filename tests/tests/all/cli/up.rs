@@ -103,7 +103,7 @@ fn a_run_on_a_ledger_that_a_host_holds_goes_through_that_host() {
 #[test]
 fn reading_commands_work_beside_a_running_host() {
     let desk = Desk::csv();
-    let _up = desk.up();
+    let up = desk.up();
     let flow = run(&desk, "how many rows?").json()["flow"]
         .as_str()
         .expect("a flow")
@@ -118,6 +118,10 @@ fn reading_commands_work_beside_a_running_host() {
     );
     Cmd::reading(&desk).args(["replay", &flow]).ok();
     verified(&desk);
+    up.signal("STOP");
+    let last = Cmd::reading(&desk).args(["flows", "--last", "1"]).json();
+    assert_eq!(last[0]["flow"], flow.as_str());
+    up.signal("CONT");
 }
 
 #[test]

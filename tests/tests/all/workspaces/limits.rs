@@ -70,6 +70,8 @@ fn a_further_sandbox_replaces_an_idle_one_and_its_model_learns_that() {
     };
     let _up = coder.up();
     coder.sh("--thread a", "sleep 99 & echo $! > id");
+    // This call needs no sandbox.
+    coder.turn("--thread c", json!([["diff", {}]]));
     assert_eq!(
         coder.turn("--thread a", json!(["kill -0 $(<id)"])).1,
         ["[exit code 0]"]
