@@ -95,6 +95,10 @@ function describedOnce(isEnough) {
 /** @type {{ env: Record<string, string>, config: Record<string, string>, real_random: boolean, credentials?: string[] }} What all turns share. */
 export const setup = describedOnce(() => described);
 
+const { uptime } = process;
+/** The seconds for which this process has waited for its turn. */
+export let waited = 0;
+
 /**
  * A spare process starts before its turn, and blocks here. So nothing of the turn is known earlier than without a spare, and
  * nothing leaves the process earlier.
@@ -102,7 +106,11 @@ export const setup = describedOnce(() => described);
  * @returns {{ event: object, attempt: number, seed: string, time: number }}
  */
 export function turn() {
-  if (!described.event) describedOnce(() => described.event);
+  if (!described.event) {
+    const since = uptime();
+    describedOnce(() => described.event);
+    waited = uptime() - since;
+  }
   while (preparations.length > 0) preparations.shift()?.();
   return described;
 }

@@ -86,6 +86,9 @@ mod node {
             "Date.now()",
             "Math.round(require('fs').statSync('steps.js').mtimeMs)",
             "Math.round(performance.timeOrigin) + 1",
+            // The kernel's clock for files lags by some milliseconds.
+            "(require('fs').writeFileSync('/tmp/a', ''), Math.round(require('fs').statSync('/tmp/a').mtimeMs) + 20)",
+            "(require('fs').chmodSync('steps.js', 0o755), Math.round(require('fs').statSync('steps.js').mtimeMs))",
         ] {
             for (before, time) in turns(imported, Duration::from_millis(300)).unwrap_or_default() {
                 assert!(
@@ -97,10 +100,10 @@ mod node {
     }
 
     #[test]
-    fn a_timer_begins_with_the_turn() {
-        let imported = "(setTimeout(() => process.exit(1), 2000).unref(), 'in time')";
-        for (_, value) in turns(imported, Duration::from_secs(3)).unwrap_or_default() {
-            assert_eq!(value, "in time");
+    fn timers_and_the_uptime_begin_with_the_turn() {
+        let imported = "(setTimeout(() => process.exit(1), 3000).unref(), process.uptime() < 3)";
+        for (_, value) in turns(imported, Duration::from_secs(4)).unwrap_or_default() {
+            assert_eq!(value, true);
         }
     }
 }
