@@ -196,12 +196,15 @@ frameworks *ARGS: dev setup
 bench-frameworks *ARGS: build setup
     python3 tests/frameworks/run.py --measure --manes target/release/manes "$@"
 
-# It needs Node.js 22 or later. Beside an older one, it installs that version with micromamba.
-# Run the official conformance suite for MCP.
-mcp-conformance: dev guests
-    npm install --silent --no-save --prefix target/mcp-conformance @modelcontextprotocol/conformance@0.1.16
+# Beside an older Node.js, install version 22 into target/node with micromamba.
+[private]
+node-22:
     [ -x target/node/bin/node ] || node -e 'process.exit(+(parseInt(process.versions.node) < 22))' || \
         micromamba create --yes --quiet --prefix "$PWD/target/node" --channel conda-forge nodejs=22
+
+# Run the official conformance suite for MCP.
+mcp-conformance: dev guests node-22
+    npm install --silent --no-save --prefix target/mcp-conformance @modelcontextprotocol/conformance@0.1.16
     PATH="$PWD/target/node/bin:$PATH" python3 tests/mcp/conformance/run.py target/mcp-conformance
 
 # Install the compilers of other languages for the tests, and build a Python component without the SDK.
@@ -283,6 +286,13 @@ hostile *ARGS: build fixtures
 [positional-arguments]
 bench *ARGS: build fixtures
     target/release/bench "$@"
+
+# Restate comes from its makers' npm package, without its install scripts. It always looks for updates, so it gets no network.
+# Compare an event with one in Restate, and a request with one in wasmtime alone: `./justw bench-core`, or `./justw bench-core growth`.
+[positional-arguments]
+bench-core *ARGS: build fixtures setup-tests node-22
+    npm install --silent --no-save --ignore-scripts --prefix target/restate @restatedev/restate-server@1.8.1 @restatedev/restate-sdk@1.17.2
+    PATH="$PWD/target/node/bin:$PATH" bwrap --unshare-net --dev-bind / / python3 tests/core/bench.py "$@"
 
 # Compare a call of outside code with a call of an MCP program, and measure the pool of processes.
 bench-outside: build setup-clients

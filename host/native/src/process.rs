@@ -163,7 +163,7 @@ impl Process {
             .for_each(|watch| watch.starting = None);
     }
 
-    /// Starts a spare process. Nothing limits its time, so call this only after the program has shown that it loads.
+    /// Starts a spare process. Nothing limits its time, so call this only after a turn has shown that the loading ends.
     pub(crate) fn prepare_successor(&mut self) {
         if let Some((site, line)) = self.successor.take() {
             tokio::spawn(async move { site.spare.fill(&site.cells, line).await });

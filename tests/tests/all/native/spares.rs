@@ -87,7 +87,7 @@ mod node {
             "Math.round(require('fs').statSync('steps.js').mtimeMs)",
             "Math.round(performance.timeOrigin) + 1",
             // The kernel's clock for files lags by some milliseconds.
-            "(require('fs').writeFileSync('/tmp/a', ''), Math.round(require('fs').statSync('/tmp/a').mtimeMs) + 20)",
+            "(require('fs').writeFileSync('/tmp/a', ''), require('fs').statSync('/tmp/a').mtimeMs + 20 < Date.now() ? 0 : Date.now())",
             "(require('fs').chmodSync('steps.js', 0o755), Math.round(require('fs').statSync('steps.js').mtimeMs))",
         ] {
             for (before, time) in turns(imported, Duration::from_millis(300)).unwrap_or_default() {
