@@ -14,7 +14,7 @@ use thiserror::Error;
 pub const NOTE_BYTES_MAX: usize = 64 << 10;
 
 /// Signature algorithm byte of ed25519 in signed notes.
-const ED25519: u8 = 1;
+pub(crate) const ED25519: u8 = 1;
 
 /// A head of the ledger's tree: the number of blocks and the root over them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,9 +50,18 @@ pub fn origin(ledger: &LedgerId) -> String {
     format!("manes.ledger/{ledger}")
 }
 
-fn key_id(name: &str, key: &PublicKey) -> [u8; 4] {
+/// A host key as the `vkey` of signed notes, which is the form that witnesses take.
+#[must_use]
+pub fn verifier_key(ledger: &LedgerId, key: &PublicKey) -> String {
+    let name = origin(ledger);
+    let id = crate::ids::hex(&key_id(&name, ED25519, key));
+    let typed = STANDARD.encode([&[ED25519][..], &key.0].concat());
+    format!("{name}+{id}+{typed}")
+}
+
+pub(crate) fn key_id(name: &str, algorithm: u8, key: &PublicKey) -> [u8; 4] {
     let mut input = name.as_bytes().to_vec();
-    input.extend([b'\n', ED25519]);
+    input.extend([b'\n', algorithm]);
     input.extend(key.0);
     sha256(&input)
         .first_chunk::<4>()
@@ -74,7 +83,7 @@ fn signed_text(ledger: &LedgerId, head: &TreeHead) -> String {
 pub fn sign(ledger: &LedgerId, head: &TreeHead, key: &SigningKey) -> String {
     let name = origin(ledger);
     let text = signed_text(ledger, head);
-    let mut signature = key_id(&name, &keys::public(key)).to_vec();
+    let mut signature = key_id(&name, ED25519, &keys::public(key)).to_vec();
     signature.extend(key.sign(text.as_bytes()).to_bytes());
     format!("{text}\n— {name} {}\n", STANDARD.encode(signature))
 }
@@ -164,7 +173,8 @@ pub fn verify<'k>(
             return false;
         };
         trusted.iter().any(|key| {
-            key_id(&name, key) == *id && keys::verify_raw(key, message.as_bytes(), signature)
+            key_id(&name, ED25519, key) == *id
+                && keys::verify_raw(key, message.as_bytes(), signature)
         })
     };
     // `split_terminator`, not `lines`: `lines` would accept a carriage return, and a signed note

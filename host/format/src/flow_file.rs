@@ -5,8 +5,9 @@
 //! calls, because it makes every call again.
 
 use crate::ids::{Digest, FlowId, LedgerId};
-use crate::receipt::{Base64, Proven, Receipt, ReceiptError};
+use crate::receipt::{Base64, Proven, Receipt, ReceiptError, linked_notes};
 use crate::record::{Envelope, RecordKind};
+use crate::witness::Witnessed;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashSet};
 use thiserror::Error;
@@ -15,6 +16,8 @@ use thiserror::Error;
 pub const FORMAT: &str = "manes-flow/1";
 /// The value in a file that also has the interpreters of [programs](crate::program).
 pub const FORMAT_WITH_PROGRAMS: &str = "manes-flow/2";
+/// The value in a file that carries cosignatures, with or without programs.
+pub const FORMAT_WITH_WITNESSES: &str = "manes-flow/3";
 
 /// A flow file. The fields are unverified claims until [`FlowFile::verify`] succeeds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +32,9 @@ pub struct FlowFile {
     pub records: Vec<Receipt>,
     /// The components of these deployments.
     pub components: Vec<Base64>,
+    /// Checkpoints that witnesses have cosigned.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub witnessed: Vec<Witnessed>,
 }
 
 /// The content of a verified flow file.
@@ -42,6 +48,19 @@ pub struct ProvenFlow {
     pub records: Vec<Proven>,
     /// The components, by the digests that the deployments name.
     pub components: BTreeMap<Digest, Vec<u8>>,
+    /// The notes of witnesses. Their trees agree with the checkpoint, but their signatures are not checked.
+    pub witnessed: Vec<String>,
+}
+
+impl ProvenFlow {
+    /// The records without the deployments that came after the flow, and thus had no part in it.
+    pub fn own_records(&self) -> impl Iterator<Item = &Proven> {
+        let mut records = self.records.iter();
+        let last = records.rposition(|record| !is_deployment(&record.envelope));
+        self.records
+            .iter()
+            .take(last.map_or(usize::MAX, |last| last + 1))
+    }
 }
 
 /// Why a flow file was rejected.
@@ -58,7 +77,7 @@ pub enum FlowFileError {
     NotCanonical,
     /// The file has the format of another version.
     #[error(
-        "unsupported format {found:?}: this version reads only {FORMAT:?} and {FORMAT_WITH_PROGRAMS:?}"
+        "unsupported format {found:?}: this version reads only {FORMAT:?}, {FORMAT_WITH_PROGRAMS:?} and {FORMAT_WITH_WITNESSES:?}"
     )]
     Format {
         /// The field `format` of the file.
@@ -130,12 +149,13 @@ impl FlowFile {
     /// # Errors
     /// The first check that fails.
     pub fn verify(&self) -> Result<ProvenFlow, FlowFileError> {
-        if ![FORMAT, FORMAT_WITH_PROGRAMS].contains(&&*self.format) {
+        if ![FORMAT, FORMAT_WITH_PROGRAMS, FORMAT_WITH_WITNESSES].contains(&&*self.format) {
             return Err(FlowFileError::Format {
                 found: self.format.clone(),
             });
         }
-        if self.interpreters().next().is_some() != (self.format == FORMAT_WITH_PROGRAMS) {
+        let is_nested = |receipt: &Receipt| !receipt.witnessed.is_empty();
+        if self.format != self.needed_format() || self.records.iter().any(is_nested) {
             return Err(FlowFileError::NotCanonical);
         }
         let first = self.records.first().ok_or(FlowFileError::Empty)?;
@@ -165,12 +185,27 @@ impl FlowFile {
             }
             records.push(proven);
         }
+        let Proven {
+            index, checkpoint, ..
+        } = *records.first().ok_or(FlowFileError::Empty)?;
+        let witnessed = linked_notes(&self.witnessed, &first.ledger, &checkpoint);
         Ok(ProvenFlow {
+            witnessed: witnessed.map_err(|error| FlowFileError::Receipt { index, error })?,
             flow: self.flow,
             ledger: first.ledger,
             components: self.components_of(&records)?,
             records,
         })
+    }
+
+    /// The oldest format that can express this file.
+    #[must_use]
+    pub fn needed_format(&self) -> &'static str {
+        match (self.witnessed.first(), self.interpreters().next()) {
+            (Some(_), _) => FORMAT_WITH_WITNESSES,
+            (None, Some(_)) => FORMAT_WITH_PROGRAMS,
+            (None, None) => FORMAT,
+        }
     }
 
     fn interpreters(&self) -> impl Iterator<Item = Digest> {

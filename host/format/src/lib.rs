@@ -22,3 +22,4 @@ pub mod segment;
 pub mod tree;
 pub mod value;
 pub mod verify;
+pub mod witness;

@@ -144,6 +144,7 @@ impl ActivationState {
             | RecordKind::Forget
             | RecordKind::Forgotten
             | RecordKind::Workspace
+            | RecordKind::Witness
             | RecordKind::Lead
             | RecordKind::Fork
             | RecordKind::Memory

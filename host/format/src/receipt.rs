@@ -28,6 +28,7 @@ use crate::keys;
 use crate::record::{Commitment, Envelope, RecordKind, Salt};
 use crate::tree;
 use crate::verify::{KEY_ENROLLED, key_statement};
+use crate::witness::Witnessed;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use thiserror::Error;
@@ -36,6 +37,8 @@ pub use build::{BuildError, ReceiptParts};
 
 /// The value of the field `format` in receipts that this version writes and reads.
 pub const FORMAT: &str = "manes-receipt/1";
+/// The value in a receipt that carries cosignatures.
+pub const FORMAT_WITH_WITNESSES: &str = "manes-receipt/2";
 
 /// Bytes that are lower-case hex in JSON.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -96,6 +99,9 @@ pub struct Receipt {
     /// The record's body, if the receipt contains it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<BodyProof>,
+    /// Checkpoints that witnesses have cosigned.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub witnessed: Vec<Witnessed>,
 }
 
 /// The enrolment of a host key: the root key's signature of the [`key_statement`] for it.
@@ -189,6 +195,8 @@ pub struct Proven {
     pub checkpoint: TreeHead,
     /// The result for the record's body.
     pub body: ProvenBody,
+    /// The notes of witnesses. Their trees agree with the checkpoint, but their signatures are not checked.
+    pub witnessed: Vec<String>,
 }
 
 /// The result of a verified receipt for its record's body.
@@ -217,7 +225,9 @@ pub enum ReceiptError {
     )]
     NotCanonical,
     /// The receipt has the format of another version.
-    #[error("unsupported receipt format {found:?}: this version reads only {FORMAT:?}")]
+    #[error(
+        "unsupported receipt format {found:?}: this version reads only {FORMAT:?}, and {FORMAT_WITH_WITNESSES:?} with cosignatures"
+    )]
     Format {
         /// The field `format` of the receipt.
         found: String,
@@ -279,6 +289,9 @@ pub enum ReceiptError {
     /// The body does not match the record's commitment.
     #[error("the body does not match the record's commitment")]
     Body,
+    /// A cosigned checkpoint is not one of this ledger's tree.
+    #[error("a cosigned checkpoint does not belong to the tree that proves the record")]
+    Witnessed,
     /// The held checkpoint has another size, so it cannot be compared with the receipt.
     #[error(
         "not comparable: the held checkpoint covers {held} blocks, the receipt's checkpoint covers {found}; request a \
@@ -333,7 +346,7 @@ impl Receipt {
     /// # Errors
     /// The first check that fails.
     pub fn verify(&self) -> Result<Proven, ReceiptError> {
-        if self.format != FORMAT {
+        if self.format != self.needed_format() {
             return Err(ReceiptError::Format {
                 found: self.format.clone(),
             });
@@ -346,6 +359,7 @@ impl Receipt {
         self.check_place(&header, &envelope)?;
         let body = self.check_body(&envelope)?;
         Ok(Proven {
+            witnessed: linked_notes(&self.witnessed, &self.ledger, &checkpoint)?,
             keys: self.keys.iter().map(|enrolment| enrolment.key).collect(),
             ledger: self.ledger,
             index: self.record.index,
@@ -356,6 +370,21 @@ impl Receipt {
             checkpoint,
             body,
         })
+    }
+
+    /// Adds cosignatures. A receipt without any keeps the format that all versions read.
+    #[must_use]
+    pub fn with_witnessed(mut self, witnessed: Vec<Witnessed>) -> Self {
+        self.witnessed = witnessed;
+        self.format = self.needed_format().to_owned();
+        self
+    }
+
+    const fn needed_format(&self) -> &'static str {
+        match self.witnessed.is_empty() {
+            true => FORMAT,
+            false => FORMAT_WITH_WITNESSES,
+        }
     }
 
     /// Returns the root key, after checking that the genesis envelope matches the ledger's id.
@@ -483,6 +512,17 @@ impl Receipt {
             Err(ReceiptError::Body)
         }
     }
+}
+
+/// Returns the notes, after checking that each belongs to the tree `head`.
+pub(crate) fn linked_notes(
+    witnessed: &[Witnessed],
+    ledger: &LedgerId,
+    head: &TreeHead,
+) -> Result<Vec<String>, ReceiptError> {
+    let check = |each: &Witnessed| each.belongs_to(ledger, head).then(|| each.note.clone());
+    let notes: Option<_> = witnessed.iter().map(check).collect();
+    notes.ok_or(ReceiptError::Witnessed)
 }
 
 impl Proven {

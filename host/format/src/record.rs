@@ -81,13 +81,15 @@ pub enum RecordKind {
     Retry,
     /// A part of the history of a workspace. Its status is a [`WorkspacePart`].
     Workspace,
+    /// A witness has cosigned a checkpoint, or has refused it because it knows another tree. See [`crate::witness`].
+    Witness,
     /// A kind of a later version.
     Unknown(u64),
 }
 
 impl RecordKind {
     /// All known kinds with their names, in the order of their numbers.
-    const NAMES: [(Self, &'static str); 29] = [
+    const NAMES: [(Self, &'static str); 30] = [
         (Self::Genesis, "genesis"),
         (Self::Key, "key"),
         (Self::Deployment, "deployment"),
@@ -117,6 +119,7 @@ impl RecordKind {
         (Self::Dismiss, "dismiss"),
         (Self::Retry, "retry"),
         (Self::Workspace, "workspace"),
+        (Self::Witness, "witness"),
     ];
 
     /// Names of all known kinds, for display.
@@ -157,6 +160,7 @@ impl RecordKind {
             Self::Dismiss => 26,
             Self::Retry => 27,
             Self::Workspace => 28,
+            Self::Witness => 29,
             Self::Unknown(number) => number,
         }
     }

@@ -70,6 +70,34 @@ impl Frontier {
             .reduce(|right, left| node_hash(&left, &right))
             .unwrap_or_else(empty_root)
     }
+
+    /// Returns the proof that this tree with the leaves `added` extends this tree. It is empty if either has no leaves.
+    #[must_use]
+    pub fn consistency_path(&self, added: &[Digest]) -> Vec<Digest> {
+        if self.size == 0 {
+            return Vec::new();
+        }
+        // The subtree that is still to be divided begins with `old` leaves of this tree, and ends with `added`.
+        let (mut old, mut added) = (self.size, added);
+        let mut peaks = self.peaks.iter();
+        let mut path = Vec::new();
+        while !added.is_empty() {
+            let left = 1_u64 << (old + added.len() as u64 - 1).ilog2();
+            if let Some(in_left) = left.checked_sub(old) {
+                let (in_left, right) = added.split_at(usize::try_from(in_left).unwrap_or_default());
+                path.push(root(right));
+                added = in_left;
+            } else {
+                path.extend(peaks.next());
+                old -= left;
+            }
+        }
+        if old < self.size {
+            path.extend(peaks.next());
+        }
+        path.reverse();
+        path
+    }
 }
 
 /// Computes the root over `leaves`.
@@ -142,30 +170,10 @@ pub fn root_from_inclusion(leaf: Digest, index: u64, size: u64, path: &[Digest])
 /// Returns the proof that the tree over `leaves` extends the tree over its first `old` leaves.
 #[must_use]
 pub fn consistency_path(leaves: &[Digest], old: usize) -> Option<Vec<Digest>> {
-    if old == 0 || old > leaves.len() {
-        return None;
-    }
-    let mut part = leaves;
-    let mut old = old;
-    let mut whole = true;
-    let mut path = Vec::new();
-    while old < part.len() {
-        let (left, right) = part.split_at(split(part.len()));
-        if old <= left.len() {
-            path.push(root(right));
-            part = left;
-        } else {
-            path.push(root(left));
-            old -= left.len();
-            part = right;
-            whole = false;
-        }
-    }
-    if !whole {
-        path.push(root(part));
-    }
-    path.reverse();
-    Some(path)
+    let (old, added) = leaves.split_at_checked(old).filter(|_| old > 0)?;
+    let mut frontier = Frontier::default();
+    old.iter().for_each(|leaf| frontier.push(*leaf));
+    Some(frontier.consistency_path(added))
 }
 
 /// Checks a consistency proof between two tree heads, each given as size and root.

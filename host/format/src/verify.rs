@@ -785,6 +785,7 @@ impl ChainVerifier {
             | RecordKind::Forget
             | RecordKind::Forgotten
             | RecordKind::Workspace
+            | RecordKind::Witness
             | RecordKind::Dismiss
             | RecordKind::Retry
             | RecordKind::Fork => {}

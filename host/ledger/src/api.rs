@@ -320,6 +320,18 @@ pub trait Ledger: RecordSink {
     /// The disk cannot be read.
     fn block_hashes(&self) -> Result<Vec<Digest>, LedgerError>;
 
+    /// Like [`Ledger::block_hashes`], without the blocks before the place `first`.
+    ///
+    /// # Errors
+    /// The disk cannot be read.
+    fn block_hashes_from(&self, first: u64) -> Result<Vec<Digest>, LedgerError> {
+        let all = (0..).zip(self.block_hashes()?);
+        Ok(all
+            .filter(|(place, _)| *place >= first)
+            .map(|(_, hash)| hash)
+            .collect())
+    }
+
     /// Index of the first record with this time or a later one, in nanoseconds since 1970. Times
     /// are claims of the host: a clock that was wrong for a while can only make the result an
     /// earlier record.

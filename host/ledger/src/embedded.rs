@@ -409,7 +409,11 @@ impl Ledger for EmbeddedLedger {
     }
 
     fn block_hashes(&self) -> Result<Vec<Digest>, LedgerError> {
-        self.store.block_hashes()
+        self.store.block_hashes_from(0)
+    }
+
+    fn block_hashes_from(&self, first: u64) -> Result<Vec<Digest>, LedgerError> {
+        self.store.block_hashes_from(first)
     }
 
     fn positions(&self, about: &RecordQuery) -> Result<Vec<u64>, LedgerError> {

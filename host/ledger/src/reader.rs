@@ -190,7 +190,7 @@ impl LedgerReader {
     /// # Errors
     /// Like [`crate::Ledger::block_hashes`].
     pub fn block_hashes(&self) -> Result<Vec<Digest>, LedgerError> {
-        self.store.block_hashes()
+        self.store.block_hashes_from(0)
     }
 
     /// Like [`crate::Ledger::positions`].

@@ -126,13 +126,17 @@ impl BlockStore {
         self.index().segments()
     }
 
-    pub(super) fn block_hashes(&self) -> Result<Vec<Digest>, LedgerError> {
+    pub(super) fn block_hashes_from(&self, mut first: u64) -> Result<Vec<Digest>, LedgerError> {
         let (closed, last) = self.index().hashes();
         let mut hashes = Vec::new();
+        let skipped = |count| usize::try_from(count).unwrap_or(usize::MAX);
         for part in closed {
-            hashes.extend(part.hashes()?);
+            if first < part.block_count() {
+                hashes.extend(part.hashes()?.into_iter().skip(skipped(first)));
+            }
+            first = first.saturating_sub(part.block_count());
         }
-        hashes.extend(last);
+        hashes.extend(last.into_iter().skip(skipped(first)));
         Ok(hashes)
     }
 

@@ -1,6 +1,6 @@
-//! The tags under which the index lists records about users, threads, workspaces, erasures and hosts.
+//! The tags under which the index lists records about users, threads, workspaces, erasures, hosts and witnesses.
 
-use manes_format::ids::{FlowId, ThreadId, UserId};
+use manes_format::ids::{FlowId, PublicKey, ThreadId, UserId};
 use manes_format::record::{Envelope, RecordKind, WorkspacePart};
 
 /// A list of records.
@@ -32,6 +32,10 @@ pub enum Tag {
     Steps,
     /// The steps of their templates.
     Templates,
+    /// The records of one witness.
+    Witness(PublicKey),
+    /// The first record of each witness.
+    Witnesses,
 }
 
 /// A tag as the index stores it. Like the id of a flow, it needs no further hashing.
@@ -53,6 +57,11 @@ impl Tag {
             Self::FlowSteps(flow) => (flow.0, 2),
             Self::Steps => ([0; 16], 4),
             Self::Templates => ([0; 16], 5),
+            Self::Witness(key) => match key.0.first_chunk() {
+                Some(first) => (*first, 0),
+                None => ([0; 16], 6),
+            },
+            Self::Witnesses => ([0; 16], 6),
         };
         key[7] ^= list;
         key
@@ -76,6 +85,10 @@ impl Tag {
             (RecordKind::Erasure, _) => [Some(Self::Erasures), None],
             (RecordKind::Lead, _) => [Some(Self::Leads), None],
             (RecordKind::Key, _) => [Some(Self::Keys), None],
+            (RecordKind::Witness, _) => {
+                let first = envelope.cause.is_none().then_some(Self::Witnesses);
+                [envelope.key.map(Self::Witness), first]
+            }
             (RecordKind::Workspace, _) if envelope.status == Some(WorkspacePart::Step.number()) => {
                 match envelope
                     .thread

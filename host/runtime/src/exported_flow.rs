@@ -3,7 +3,8 @@
 use crate::query;
 use bytes::Bytes;
 use manes_format::block::{Block, BlockHeader, StoredBody};
-use manes_format::flow_file::{self, FlowFile, ProvenFlow};
+use manes_format::checkpoint;
+use manes_format::flow_file::{FlowFile, ProvenFlow};
 use manes_format::ids::{Digest, FlowId, LedgerId};
 use manes_format::receipt::{
     Base64, BuildError, Enrolment, Proven, ProvenBody, Receipt, ReceiptParts,
@@ -71,23 +72,21 @@ pub fn export(
         }
     })?;
     let stored = reader.artifacts_of_components(&Vec::from_iter(components))?;
-    let has_programs = stored
-        .iter()
-        .any(|artifact| manes_format::program::interpreter_of(artifact).is_some());
-    let format = if has_programs {
-        flow_file::FORMAT_WITH_PROGRAMS
-    } else {
-        flow_file::FORMAT
-    };
-    Ok(FlowFile {
-        format: format.to_owned(),
+    let (_, head) = checkpoint::parse(checkpoint).map_err(BuildError::from)?;
+    let is_own = |entry: &&Entry| entry.envelope.kind() != RecordKind::Deployment;
+    let last = wanted.iter().rfind(is_own).map_or(0, |entry| entry.index);
+    let mut file = FlowFile {
+        format: String::new(),
         flow,
         records: receipts(reader, &wanted, checkpoint)?,
         components: stored
             .into_iter()
             .map(|component| Base64(component.to_vec()))
             .collect(),
-    })
+        witnessed: query::cosignatures_for(reader, last, head.size)?,
+    };
+    file.needed_format().clone_into(&mut file.format);
+    Ok(file)
 }
 
 /// The receipts of records, which are in ledger order.

@@ -137,6 +137,7 @@ impl Receipt {
             },
             checkpoint: parts.checkpoint.to_owned(),
             body: parts.body.clone().map(BodyProof::new),
+            witnessed: Vec::new(),
         };
         receipt.verify()?;
         Ok(receipt)

@@ -417,6 +417,10 @@ impl SegmentIndex {
             .collect())
     }
 
+    pub(in super::super) fn block_count(&self) -> u64 {
+        self.count(IndexTable::Blocks)
+    }
+
     /// False if this segment has no matching records.
     pub(in super::super) fn may_have(&self, about: &RecordQuery) -> bool {
         let is_set =

@@ -175,6 +175,13 @@ pub(super) fn assert_complete(ledger: &EmbeddedLedger, place: &Place) {
         reader.block_hashes().unwrap(),
         ledger.block_hashes().unwrap()
     );
+    let hashes = reader.block_hashes().unwrap();
+    for first in 0..=hashes.len() {
+        assert_eq!(
+            ledger.block_hashes_from(first as u64).unwrap(),
+            hashes[first..]
+        );
+    }
 }
 
 #[tokio::test]

@@ -20,6 +20,7 @@ mod usage;
 mod view;
 mod waits;
 mod withheld;
+mod witnesses;
 
 pub use agents::{deployed, deployed_with, deployments};
 pub use conversation::conversation;
@@ -47,3 +48,4 @@ pub use usage::{SLOT_MIN, UsageCounter, UsageSums};
 pub use view::{flow_summary, flows, model_input, used, view};
 pub use waits::waits;
 pub use withheld::withheld_request;
+pub use witnesses::{WitnessState, cosignatures_for};

@@ -76,6 +76,7 @@ impl OpenWork {
             | RecordKind::Forget
             | RecordKind::Forgotten
             | RecordKind::Workspace
+            | RecordKind::Witness
             | RecordKind::Dismiss
             | RecordKind::Lead
             | RecordKind::Question

@@ -303,6 +303,7 @@ impl RouterState {
             | RecordKind::Forget
             | RecordKind::Forgotten
             | RecordKind::Workspace
+            | RecordKind::Witness
             | RecordKind::Dismiss
             | RecordKind::Lead
             | RecordKind::Fork
