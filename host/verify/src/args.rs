@@ -1,7 +1,9 @@
 //! The command line of `manes-verify`. It is parsed without a library, so that an auditor has less
 //! code to read.
 
+use crate::witnesses::Demand;
 use manes_format::ids::LedgerId;
+use manes_format::witness::WitnessKey;
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use thiserror::Error;
@@ -19,6 +21,9 @@ options
   --checkpoint FILE    a checkpoint that you hold: the ledger must extend it (repeatable);
                        a receipt must be proved by exactly this checkpoint's tree
   --ledger-id HEX      the expected ledger id
+  --witness KEY        a witness that you trust, as NAME+ID+KEY (repeatable); needs --ledger-id
+  --quorum N           how many of these witnesses must have seen each record (default: all)
+  --allow-unseen       accept later records that too few have seen, and only report them
   --json               one JSON object on standard output
   --help, --version
 
@@ -26,6 +31,7 @@ examples
   manes-verify target/demo/ledger
   manes-verify target/demo/ledger --checkpoint monday.txt --ledger-id 29ed005b…4527764
   manes-verify receipt call-7.json --json
+  manes-verify flow.manes --ledger-id 29ed005b…4527764 --witness \"$(cat witness.key)\"
 
 exit codes
   0  verified    2  wrong usage    5  not verified: the message names the first problem
@@ -56,6 +62,8 @@ pub struct AuditRequest {
     pub checkpoints: Vec<PathBuf>,
     /// The expected ledger.
     pub ledger: Option<LedgerId>,
+    /// The cosignatures that the auditor demands.
+    pub demand: Option<Demand>,
     /// True if the output is JSON instead of text.
     pub json: bool,
 }
@@ -71,7 +79,7 @@ pub enum UsageError {
     Extra { argument: String },
     /// The option does not exist.
     #[error(
-        "unknown option {option:?}: use --checkpoint FILE, --ledger-id HEX, --json, --help or --version"
+        "unknown option {option:?}: use --checkpoint FILE, --ledger-id HEX, --witness KEY, --quorum N, --allow-unseen, --json, --help or --version"
     )]
     Option { option: String },
     /// The value of an option is missing.
@@ -95,6 +103,9 @@ pub enum UsageError {
         /// The invalid value.
         found: String,
     },
+    /// The options about witnesses are invalid.
+    #[error("{0}")]
+    Witnesses(String),
 }
 
 /// Parses the arguments after the program's name.
@@ -108,8 +119,10 @@ pub fn parse(arguments: impl IntoIterator<Item = String>) -> Result<VerifyComman
         receipt: false,
         checkpoints: vec![],
         ledger: None,
+        demand: None,
         json: false,
     };
+    let (mut witnesses, mut quorum, mut allows_unseen) = (Vec::new(), None, false);
     let mut words = Vec::new();
     let mut literal = false;
     while let Some(argument) = rest.pop_front() {
@@ -122,34 +135,31 @@ pub fn parse(arguments: impl IntoIterator<Item = String>) -> Result<VerifyComman
             .map_or((argument.as_str(), None), |(o, v)| (o, Some(v.to_owned())));
         let flag = matches!(
             option,
-            "--" | "--json" | "--help" | "-h" | "--version" | "-V"
+            "--" | "--json" | "--allow-unseen" | "--help" | "-h" | "--version" | "-V"
         );
         if flag && value.is_some() {
             return Err(UsageError::NoValue {
                 option: option.to_owned(),
             });
         }
+        let take = |option, name| {
+            let missing = UsageError::Value {
+                option,
+                value: name,
+            };
+            value.or_else(|| rest.pop_front()).ok_or(missing)
+        };
         match option {
             "--" => literal = true,
             "--json" => check.json = true,
+            "--allow-unseen" => allows_unseen = true,
             "--help" | "-h" => return Ok(VerifyCommand::Help),
             "--version" | "-V" => return Ok(VerifyCommand::Version),
-            "--checkpoint" => {
-                let file = value.or_else(|| rest.pop_front());
-                check.checkpoints.push(
-                    file.ok_or(UsageError::Value {
-                        option: "--checkpoint",
-                        value: "FILE",
-                    })?
-                    .into(),
-                );
-            }
+            "--checkpoint" => check.checkpoints.push(take("--checkpoint", "FILE")?.into()),
+            "--witness" => witnesses.push(take("--witness", "KEY")?),
+            "--quorum" => quorum = Some(take("--quorum", "N")?),
             "--ledger-id" => {
-                let hex = value.or_else(|| rest.pop_front());
-                let found = hex.ok_or(UsageError::Value {
-                    option: "--ledger-id",
-                    value: "HEX",
-                })?;
+                let found = take("--ledger-id", "HEX")?;
                 check.ledger = Some(found.parse().map_err(|_| UsageError::Ledger { found })?);
             }
             _ => {
@@ -159,7 +169,44 @@ pub fn parse(arguments: impl IntoIterator<Item = String>) -> Result<VerifyComman
             }
         }
     }
+    if !witnesses.is_empty() || quorum.is_some() || allows_unseen {
+        let demand = demand(&check, &witnesses, quorum.as_deref(), allows_unseen);
+        check.demand = Some(demand.map_err(UsageError::Witnesses)?);
+    }
     parse_words(check, words)
+}
+
+fn demand(
+    check: &AuditRequest,
+    keys: &[String],
+    quorum: Option<&str>,
+    allows_unseen: bool,
+) -> Result<Demand, String> {
+    let mut witnesses: Vec<WitnessKey> = Vec::new();
+    for text in keys {
+        let witness = text.parse::<WitnessKey>();
+        let witness = witness.map_err(|error| format!("{text:?} is {error}"))?;
+        if witnesses.iter().any(|other| other.key == witness.key) {
+            return Err(format!("the key of {} is given twice", witness.name));
+        }
+        witnesses.push(witness);
+    }
+    let count = witnesses.len();
+    if count == 0 {
+        return Err("--quorum and --allow-unseen need --witness KEY".to_owned());
+    }
+    if check.ledger.is_none() {
+        let why = "--witness needs --ledger-id, because a witness takes a ledger with a new beginning for another log";
+        return Err(why.to_owned());
+    }
+    match quorum.map_or(Ok(count), str::parse) {
+        Ok(quorum) if (1..=count).contains(&quorum) => Ok(Demand {
+            witnesses,
+            quorum,
+            allows_unseen,
+        }),
+        _ => Err(format!("--quorum must be a number from 1 to {count}")),
+    }
 }
 
 /// Interprets the arguments that are not options. `receipt` is a command here, so a folder with

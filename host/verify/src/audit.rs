@@ -7,6 +7,7 @@ use crate::finding::{AuditFinding, Problem};
 use crate::folder::{self, LedgerLayout};
 use crate::limits::{CHECKPOINT_BYTES_MAX, SEGMENT_BYTES_MAX};
 use crate::report::{AuditReport, Tier};
+use crate::witnesses::Evidence;
 use manes_format::block::{Block, StoredBody};
 use manes_format::cbor::Item;
 use manes_format::checkpoint::{self, TreeHead};
@@ -15,6 +16,7 @@ use manes_format::packed::unpack_in;
 use manes_format::record::RecordKind;
 use manes_format::segment::{Frame, FrameError, Frames};
 use manes_format::verify::{ChainVerifier, ExtendsError, VerifiedBlock};
+use manes_format::witness::{COSIGNED, WitnessBody};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -46,6 +48,26 @@ pub fn audit_with_progress(
     options: &AuditOptions,
     watch: &mut dyn FnMut(AuditProgress),
 ) -> Result<AuditReport, AuditFinding> {
+    run(options, watch, None)
+}
+
+/// Like [`audit`], and collects the cosignatures. This takes memory for each of them, and 24 more bytes for each block.
+///
+/// # Errors
+/// The first problem that was found.
+pub fn audit_with_evidence(
+    options: &AuditOptions,
+) -> Result<(AuditReport, Evidence), AuditFinding> {
+    let mut evidence = Evidence::default();
+    let report = run(options, &mut |_| {}, Some(&mut evidence))?;
+    Ok((report, evidence))
+}
+
+fn run<'a>(
+    options: &'a AuditOptions,
+    watch: &mut dyn FnMut(AuditProgress),
+    evidence: Option<&'a mut Evidence>,
+) -> Result<AuditReport, AuditFinding> {
     // A running host may add blocks and sign them during the audit. So the checkpoint is read before the blocks.
     let note = folder::read(&options.folder, "checkpoint", CHECKPOINT_BYTES_MAX);
     let mut audit = Audit {
@@ -54,6 +76,7 @@ pub fn audit_with_progress(
         chain: ChainVerifier::new(),
         named_blobs: BTreeSet::new(),
         named_artifacts: BTreeSet::new(),
+        evidence,
     };
     for number in 0..audit.layout.segments {
         audit.check_segment(number, options.ledger, watch)?;
@@ -83,6 +106,7 @@ struct Audit<'a> {
     named_blobs: BTreeSet<Digest>,
     /// Artifacts that a deployment names.
     named_artifacts: BTreeSet<Digest>,
+    evidence: Option<&'a mut Evidence>,
 }
 
 impl Audit<'_> {
@@ -166,7 +190,35 @@ impl Audit<'_> {
             });
         }
         let checked = pushed.map_err(|violation| AuditFinding::chain(file, at, violation))?;
+        self.collect_evidence(place, &block, &checked);
         self.check_artifacts(&block, &checked)
+    }
+
+    /// The records of witnesses need no cosignature themselves, because the last one could never get it.
+    fn collect_evidence(&mut self, place: u64, block: &Block, checked: &VerifiedBlock) {
+        let Some(evidence) = &mut self.evidence else {
+            return;
+        };
+        let records = checked.envelopes.iter().zip(&block.bodies);
+        for (index, (envelope, body)) in (checked.header.first..).zip(records) {
+            if envelope.kind() != RecordKind::Witness {
+                match evidence.records.last_mut() {
+                    Some((last, run)) if (*last, run.end) == (place, index) => run.end += 1,
+                    _ => evidence.records.push((place, index..index + 1)),
+                }
+            } else if envelope.status == Some(COSIGNED)
+                && let StoredBody::Inline { bytes, .. } = body
+                && let Some(WitnessBody { note, .. }) = WitnessBody::decode(bytes)
+                && let Ok((ledger, head)) = checkpoint::parse(&note)
+            {
+                let is_own = self.chain.ledger() == Some(ledger)
+                    && self.chain.root_at(head.size) == Some(head.root);
+                match is_own {
+                    true => evidence.notes.push(note),
+                    false => evidence.other_notes.push(note),
+                }
+            }
+        }
     }
 
     /// Checks that the artifacts of each deployment exist.

@@ -13,6 +13,7 @@ mod folder;
 pub mod limits;
 pub mod receipt;
 pub mod report;
+pub mod witnesses;
 
 pub use audit::{AuditOptions, AuditProgress, audit, audit_with_progress};
 pub use finding::{AuditFinding, Problem};

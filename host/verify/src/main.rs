@@ -4,8 +4,10 @@
 use manes_format::checkpoint;
 use manes_format::receipt::{Proven, ReceiptError};
 use manes_verify::args::{self, AuditRequest, HELP, VerifyCommand};
+use manes_verify::audit::audit_with_evidence;
 use manes_verify::limits::{CHECKPOINT_BYTES_MAX, RECEIPT_BYTES_MAX};
 use manes_verify::report::escape_control;
+use manes_verify::witnesses::{self, Evidence};
 use manes_verify::{AuditFinding, AuditOptions, AuditReport, audit, flow, receipt};
 use serde_json::{Value, json};
 use std::fs::File;
@@ -21,9 +23,9 @@ const BODIES_MISSING: u8 = 7;
 enum AuditOutcome {
     /// Verified: the report as text and as JSON.
     Verified(String, Value),
-    /// The chain is valid, but bodies are missing: the report as text, the finding as text, and
-    /// both as JSON.
-    BodiesMissing(String, String, Value),
+    /// The chain is valid, but bodies or cosignatures are missing: the report as text, the finding as text, both as JSON, and the
+    /// exit code.
+    Incomplete(String, String, Value, u8),
     /// Not verified: the finding as text and as JSON.
     NotVerified(String, Value),
     /// Wrong usage: the command cannot be executed.
@@ -48,12 +50,12 @@ fn main() -> ExitCode {
     match (run(&check), check.json) {
         (AuditOutcome::Verified(text, _), false) => print(&text, ExitCode::SUCCESS),
         (AuditOutcome::Verified(_, json), true) => print(&format!("{json:#}\n"), ExitCode::SUCCESS),
-        (AuditOutcome::BodiesMissing(text, finding, _), false) => {
+        (AuditOutcome::Incomplete(text, finding, _, code), false) => {
             print(&text, ExitCode::SUCCESS);
-            print_error(&format!("not verified: {finding}"), BODIES_MISSING)
+            print_error(&format!("not verified: {finding}"), code)
         }
-        (AuditOutcome::BodiesMissing(_, _, json), true) => {
-            print(&format!("{json:#}\n"), ExitCode::from(BODIES_MISSING))
+        (AuditOutcome::Incomplete(_, _, json, code), true) => {
+            print(&format!("{json:#}\n"), ExitCode::from(code))
         }
         (AuditOutcome::NotVerified(text, _), false) => {
             print_error(&format!("not verified: {text}"), NOT_VERIFIED)
@@ -119,7 +121,12 @@ const fn tier(held: &[Vec<u8>]) -> &'static str {
 fn run_flow(check: &AuditRequest, bytes: Vec<u8>, held: Vec<Vec<u8>>) -> AuditOutcome {
     let tier = tier(&held);
     match flow::check(bytes, check.ledger.as_ref(), held) {
-        Ok(flow) => AuditOutcome::Verified(flow::to_text(&flow, tier), flow::to_json(&flow, tier)),
+        Ok(flow) => {
+            let evidence = Evidence::of_file(&flow.witnessed, flow.own_records());
+            witnessed(check, &evidence, tier, |tier| {
+                (flow::to_text(&flow, tier), flow::to_json(&flow, tier))
+            })
+        }
         Err(error) => AuditOutcome::NotVerified(
             error.to_string(),
             json!({ "verified": false, "finding": { "message": error.to_string() } }),
@@ -130,10 +137,15 @@ fn run_flow(check: &AuditRequest, bytes: Vec<u8>, held: Vec<Vec<u8>>) -> AuditOu
 fn run_receipt(check: &AuditRequest, bytes: Vec<u8>, held: Vec<Vec<u8>>) -> AuditOutcome {
     let tier = tier(&held);
     match check_receipt(check, bytes, held) {
-        Ok(proven) => AuditOutcome::Verified(
-            receipt::to_text(&proven, tier),
-            receipt::to_json(&proven, tier),
-        ),
+        Ok(proven) => {
+            let evidence = Evidence::of_file(&proven.witnessed, [&proven]);
+            witnessed(check, &evidence, tier, |tier| {
+                (
+                    receipt::to_text(&proven, tier),
+                    receipt::to_json(&proven, tier),
+                )
+            })
+        }
         Err(error) => AuditOutcome::NotVerified(
             error.to_string(),
             json!({ "verified": false, "finding": { "message": error.to_string() } }),
@@ -141,8 +153,48 @@ fn run_receipt(check: &AuditRequest, bytes: Vec<u8>, held: Vec<Vec<u8>>) -> Audi
     }
 }
 
+/// Adds the check of the auditor's witnesses to a report. `report` gives its text and JSON for a tier.
+fn witnessed(
+    check: &AuditRequest,
+    evidence: &Evidence,
+    tier: &str,
+    report: impl FnOnce(&str) -> (String, Value),
+) -> AuditOutcome {
+    let finding_json = |message: &str| json!({ "code": witnesses::CODE, "file": null, "offset": null, "block": null, "record": null, "message": message });
+    let verdict = match check.demand.as_ref().map(|demand| demand.judge(evidence)) {
+        None => {
+            let (text, json) = report(tier);
+            return AuditOutcome::Verified(text, json);
+        }
+        Some(Ok(verdict)) => verdict,
+        Some(Err(why)) => {
+            let json = json!({ "verified": false, "finding": finding_json(&why) });
+            return AuditOutcome::NotVerified(why, json);
+        }
+    };
+    let finding = verdict.finding();
+    let tier = finding.as_ref().map_or(witnesses::TIER, |_| tier);
+    let (text, mut json) = report(tier);
+    if let Value::Object(fields) = &mut json {
+        fields.insert("tier".to_owned(), tier.into());
+        fields.insert("witnesses".to_owned(), verdict.to_json());
+        if let Some(finding) = &finding {
+            fields.insert("verified".to_owned(), false.into());
+            fields.insert("finding".to_owned(), finding_json(finding));
+        }
+    }
+    let text = text + &verdict.to_text();
+    match finding {
+        None => AuditOutcome::Verified(text, json),
+        Some(finding) => AuditOutcome::Incomplete(text, finding, json, NOT_VERIFIED),
+    }
+}
+
 /// Checks a ledger folder against the bytes of the held checkpoints.
-fn check_folder(check: &AuditRequest, held: Vec<Vec<u8>>) -> Result<AuditReport, AuditFinding> {
+fn check_folder(
+    check: &AuditRequest,
+    held: Vec<Vec<u8>>,
+) -> Result<(AuditReport, Evidence), AuditFinding> {
     let text = |(place, bytes)| {
         checkpoint::text(bytes).map_err(|error| AuditFinding::held(place + 1, error.into()))
     };
@@ -151,11 +203,15 @@ fn check_folder(check: &AuditRequest, held: Vec<Vec<u8>>) -> Result<AuditReport,
         .enumerate()
         .map(text)
         .collect::<Result<_, _>>()?;
-    audit(&AuditOptions {
+    let options = AuditOptions {
         folder: check.path.clone(),
         checkpoints,
         ledger: check.ledger,
-    })
+    };
+    match check.demand {
+        Some(_) => audit_with_evidence(&options),
+        None => Ok((audit(&options)?, Evidence::default())),
+    }
 }
 
 fn run_audit(check: &AuditRequest, held: Vec<Vec<u8>>) -> AuditOutcome {
@@ -165,14 +221,19 @@ fn run_audit(check: &AuditRequest, held: Vec<Vec<u8>>) -> AuditOutcome {
             check.path.display()
         ));
     }
-    match check_folder(check, held) {
-        Ok(report) => match report.finding() {
-            Some(finding) => {
-                AuditOutcome::BodiesMissing(report.to_string(), finding, report.to_json())
-            }
-            None => AuditOutcome::Verified(report.to_string(), report.to_json()),
-        },
-        Err(finding) => AuditOutcome::NotVerified(finding.to_string(), finding.to_json()),
+    let (report, evidence) = match check_folder(check, held) {
+        Ok(audited) => audited,
+        Err(finding) => return AuditOutcome::NotVerified(finding.to_string(), finding.to_json()),
+    };
+    let shown = |_: &str| (report.to_string(), report.to_json());
+    match (
+        witnessed(check, &evidence, report.tier.name(), shown),
+        report.finding(),
+    ) {
+        (AuditOutcome::Verified(text, json), Some(finding)) => {
+            AuditOutcome::Incomplete(text, finding, json, BODIES_MISSING)
+        }
+        (outcome, _) => outcome,
     }
 }
 

@@ -6,8 +6,7 @@ use manes_format::ids::{LedgerId, PublicKey};
 use serde_json::{Value, json};
 use std::fmt;
 
-/// The strength of the proof. FORMAT.md reserves a third tier, cosigned by witnesses, which this
-/// version does not support.
+/// The strength of the proof, apart from that of [witnesses](crate::witnesses).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tier {
     /// The ledger is consistent in itself. Without the keys, no record was changed, removed,

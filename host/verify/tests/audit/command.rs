@@ -261,6 +261,7 @@ fn wrong_usage_explains_the_right_usage() {
 fn a_folder_may_be_called_receipt() {
     let parse = |arguments: &[&str]| args::parse(arguments.iter().map(|text| (*text).to_owned()));
     let check = |receipt| AuditRequest {
+        demand: None,
         path: "receipt".into(),
         receipt,
         checkpoints: vec![],
