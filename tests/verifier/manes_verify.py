@@ -6,6 +6,8 @@
     manes_verify.py [--json] [--ledger-id HEX] [--checkpoint FILE]... receipt FILE
     manes_verify.py --batch [--json] [--ledger-id HEX] [--checkpoint FILE]...
 
+Except in batch mode, `--witness KEY`, `--quorum N` and `--allow-unseen` demand cosignatures.
+
 Exit codes:
 
     0  verified
@@ -25,7 +27,7 @@ import json
 import os
 import sys
 
-from manes import flow, folder, receipt
+from manes import flow, folder, receipt, witness
 from manes.errors import Refused, printable
 from manes.hashing import Cache, NoCache, is_hex
 from manes.limits import CHECKPOINT_BYTES, RECEIPT_BYTES
@@ -46,6 +48,10 @@ def main(arguments):
     parser.add_argument("--ledger-id", metavar="HEX", help="the ledger must be this one")
     parser.add_argument("--checkpoint", metavar="FILE", action="append", default=[],
                         help="the ledger must extend it, and a receipt must be of its tree; can be repeated")
+    parser.add_argument("--witness", metavar="KEY", action="append", default=[],
+                        help="a witness that you trust, as NAME+ID+KEY; can be repeated")
+    parser.add_argument("--quorum", metavar="N", type=int, help="how many must have seen each record (default: all)")
+    parser.add_argument("--allow-unseen", action="store_true", help="accept later records that too few have seen")
     parser.add_argument("--batch", action="store_true", help="verify the folders named on standard input")
     parser.add_argument("what", nargs="*", metavar="LEDGER_DIR | FLOW_FILE | receipt FILE")
     options = parser.parse_args(arguments)
@@ -59,16 +65,18 @@ def main(arguments):
         parser.error("--batch reads its paths from standard input")
     if not options.batch and not is_receipt and len(options.what) != 1:
         parser.error("expected one LEDGER_DIR or FLOW_FILE, or `receipt` and one FILE")
+    witnesses, quorum = demand(parser, options)
+    evidence = witness.Evidence() if witnesses else None
     try:
         if options.batch:
             return batch(options, ledger_id)
-        if is_receipt:
-            report = receipt.verify(read(options.what[1], RECEIPT_BYTES), NoCache.verify, ledger_id, held(options))
-        elif os.path.isfile(options.what[0]):
-            is_receipt = True
-            report = flow.verify(read(options.what[0], RECEIPT_BYTES), NoCache.verify, ledger_id, held(options))
+        if is_receipt or os.path.isfile(options.what[0]):
+            verify, is_receipt = receipt.verify if is_receipt else flow.verify, True
+            report = verify(read(options.what[-1], RECEIPT_BYTES), NoCache.verify, ledger_id, held(options), evidence)
         else:
-            report = folder.verify(folder.Disk(options.what[0]), NoCache, held(options), ledger_id)
+            report = folder.verify(folder.Disk(options.what[0]), NoCache, held(options), ledger_id, evidence)
+        if witnesses:
+            witness.judge(report, evidence, witnesses, quorum, options.allow_unseen)
     except Refused as refused:
         return refuse(refused, options.json, is_receipt)
     except Usage as usage:
@@ -78,7 +86,24 @@ def main(arguments):
         print(json.dumps(report, indent=2, sort_keys=True))
     else:
         print_report(report)
-    return 0 if report["verified"] else BODIES_MISSING
+    if report["verified"]:
+        return 0
+    return BODIES_MISSING if report["finding"]["code"] == "missing-bodies" else NOT_VERIFIED
+
+
+def demand(parser, options):
+    """Returns the witnesses and the quorum."""
+    try:
+        witnesses = [witness.Witness(key) for key in options.witness]
+    except Refused as refused:
+        parser.error(str(refused))
+    quorum = len(witnesses) if options.quorum is None else options.quorum
+    if witnesses or options.quorum is not None or options.allow_unseen:
+        if options.batch or options.ledger_id is None:
+            parser.error("--witness needs --ledger-id, and does not work with --batch")
+        if not 1 <= quorum <= len(witnesses) or len({each.key for each in witnesses}) < len(witnesses):
+            parser.error("give different keys with --witness, and a quorum from 1 to their number")
+    return witnesses, quorum
 
 
 def read(path, limit):

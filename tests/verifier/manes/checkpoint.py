@@ -5,7 +5,7 @@ root.
 """
 
 from .errors import Refused
-from .hashing import base64_exact, sha256
+from .hashing import base64_exact, is_hex, sha256
 from .limits import CHECKPOINT_BYTES, MAX_U64
 
 DASH = "\u2014 "
@@ -72,6 +72,18 @@ def open_note(data, ledger, keys, verify, single):
             if line.startswith(DASH + origin + " "):
                 finding = refused
     raise finding
+
+
+def head_of(note):
+    """Returns the origin, the size and the root in the text `note`, without checking a signature."""
+    lines = note.split("\n")
+    if len(note.encode()) > CHECKPOINT_BYTES or len(lines) < 5 or lines[3] != "":
+        raise Refused("the note is not three lines, an empty one and signatures")
+    name, _, ledger = lines[0].partition("/")
+    root = base64_exact(lines[2], "the note's root")
+    if name != "manes.ledger" or not is_hex(ledger, 32) or len(root) != 32:
+        raise Refused("the note is not a checkpoint of a ledger")
+    return lines[0], _size(lines[1]), root
 
 
 def _size(text):

@@ -14,10 +14,12 @@ KIND_NAMES = (
     "genesis", "key", "deployment", "event", "start", "intent", "outcome", "end", "unrouted", "conflict",
     "resumed", "requeue", "cancel", "pause", "unpause", "restore", "answer", "erasure",
     "lead", "question", "fork", "memory", "wait", "user", "forget", "forgotten", "dismiss", "retry", "workspace",
+    "witness",
 )
 RESTORE, ERASURE = KIND_NAMES.index("restore"), KIND_NAMES.index("erasure")
 ANSWER, QUESTION = KIND_NAMES.index("answer"), KIND_NAMES.index("question")
 MEMORY, WAIT = KIND_NAMES.index("memory"), KIND_NAMES.index("wait")
+WITNESS = KIND_NAMES.index("witness")
 
 
 def kind_name(kind):

@@ -10,25 +10,27 @@ from .receipt import hex_of, list_of, members_of, parse, text_of
 
 FORMAT = "manes-flow/1"
 FORMAT_WITH_PROGRAMS = "manes-flow/2"
+FORMAT_WITH_WITNESSES = "manes-flow/3"
 
 
-def verify(data, verify_signature, ledger_id=None, held=()):
+def verify(data, verify_signature, ledger_id=None, held=(), evidence=None):
     """Verifies the flow file in the bytes `data`. Returns the report, or raises `Refused`."""
     try:
-        return _verify(data, verify_signature, ledger_id, held)
+        return _verify(data, verify_signature, ledger_id, held, evidence)
     except Refused as refused:
         raise refused.at(code="flow")
 
 
-def _verify(data, verify_signature, ledger_id, held):
-    file = members_of(parse(data), "the flow file", ("format", "flow", "records", "components"))
+def _verify(data, verify_signature, ledger_id, held, evidence):
+    file = members_of(parse(data), "the flow file", ("format", "flow", "records", "components"), ("witnessed",))
+    witnessed = receipt.witnessed_of(file)
     artifacts = []
     for index, item in enumerate(list_of(file["components"], "components")):
         name = "components[%d]" % index
         artifacts.append(base64_exact(text_of(item, name), name))
     interpreters = set(map(program.interpreter_of, artifacts)) - {None}
     # 1
-    expected = FORMAT_WITH_PROGRAMS if interpreters else FORMAT
+    expected = FORMAT_WITH_WITNESSES if witnessed else FORMAT_WITH_PROGRAMS if interpreters else FORMAT
     if text_of(file["format"], "format") != expected:
         raise Refused("format is not %s" % expected)
     flow = hex_of(file["flow"], "flow", 16)
@@ -36,6 +38,7 @@ def _verify(data, verify_signature, ledger_id, held):
     if not records:
         raise Refused("records is empty")
     last, checkpoint, activations, agents, named = -1, None, set(), set(), set()
+    placed, own = [], 0
     for item in records:
         # 2
         report, shape = receipt.verify_parsed(item, verify_signature, ledger_id, held)
@@ -53,6 +56,9 @@ def _verify(data, verify_signature, ledger_id, held):
             raise Refused("record %d does not belong to the flow" % last)
         if record.kind == DEPLOYMENT:
             named.add(record.component)
+        placed.append((report["block"], last))
+        own = own if record.kind == DEPLOYMENT else len(placed)
+    receipt.add_evidence(evidence, witnessed, report, placed[:own] or placed)
     # 4
     components = []
     for artifact in artifacts:

@@ -64,13 +64,13 @@ class Disk:
         return stream, status.st_size
 
 
-def verify(source, cache, held=(), ledger_id=None):
+def verify(source, cache, held=(), ledger_id=None, evidence=None):
     """Verifies the ledger in `source`. Returns the report, or raises `Refused`.
 
     `held` are the given checkpoints: pairs of a name and the bytes of the note.
     """
     try:
-        return _Folder(source, cache).verify(held, ledger_id)
+        return _Folder(source, cache, evidence).verify(held, ledger_id)
     except OSError as error:
         # The error comes from reading a stream. Errors from opening and listing already name the
         # file.
@@ -83,7 +83,8 @@ def _text(name):
 
 
 class _Folder:
-    def __init__(self, source, cache):
+    def __init__(self, source, cache, evidence):
+        self._evidence = evidence
         self._source = source
         self._cache = cache
         self._blob_names = set()
@@ -223,6 +224,8 @@ class _Folder:
                         if place == 0 and ledger_id is not None and ledger.id != ledger_id:
                             raise Refused("the ledger is %s, not the one expected" % ledger.id.hex(), code="other-ledger")
                         self._check_deployments(block)
+                        if self._evidence:
+                            self._evidence.add_block(ledger, block)
                     except Refused as refused:
                         raise refused.at(base=offset, block=place, code="chain")
                 if empty and not last:

@@ -14,31 +14,55 @@ from .envelope import GENESIS, Envelope, kind_name, require
 from .errors import Refused, printable
 from .hashing import BLOCK_TYPE, KEY_TYPE, ZEROS, base64_exact, commitment_hasher, is_hex, key_statement, pae
 from .limits import MAX_U64, RECEIPT_BYTES
+from .witness import Evidence
 
 FORMAT = "manes-receipt/1"
+FORMAT_WITH_WITNESSES = "manes-receipt/2"
 INTEGER = re.compile(r"(0|[1-9][0-9]{0,19})\Z", re.ASCII)
 
 
-def verify(data, verify_signature, ledger_id=None, held=()):
+def verify(data, verify_signature, ledger_id=None, held=(), evidence=None):
     """Verifies the receipt in the bytes `data`. Returns the report, or raises `Refused`.
 
     `held` are the given checkpoints: pairs of a name and the bytes of the note. The receipt must
     prove the record under exactly the tree of each of them.
     """
     try:
-        return verify_parsed(parse(data), verify_signature, ledger_id, held)[0]
+        report, shape = verify_parsed(parse(data), verify_signature, ledger_id, held, ("witnessed",))
+        add_evidence(evidence, shape["witnessed"], report, [(report["block"], report["index"])])
+        return report
     except Refused as refused:
         raise refused.at(code="receipt")
 
 
-def verify_parsed(value, verify_signature, ledger_id, held):
+def witnessed_of(members):
+    """The notes and paths in the member `witnessed`, which is absent instead of empty."""
+    if "witnessed" not in members:
+        return []
+    items = [members_of(item, "witnessed", ("note", "path")) for item in list_of(members["witnessed"], "witnessed")]
+    if not items:
+        raise Refused("witnessed is empty")
+    return [(text_of(item["note"], "a note"), _path(item["path"], "the path of a note")) for item in items]
+
+
+def add_evidence(evidence, witnessed, report, records):
+    """Checks that the notes belong to the tree in the report of a receipt."""
+    evidence = evidence or Evidence()
+    own = report["checkpoint"]["size"], bytes.fromhex(report["checkpoint"]["root"])
+    for note, path in witnessed:
+        evidence.add_linked(note, path, bytes.fromhex(report["ledger"]), own)
+    evidence.records += records
+
+
+def verify_parsed(value, verify_signature, ledger_id, held, optional=()):
     """Verifies a receipt that `parse` has read. Returns the report, and the members of the receipt."""
     receipt = members_of(value, "the receipt", (
-        "format", "ledger", "genesis", "keys", "record", "block", "checkpoint"), ("body",))
+        "format", "ledger", "genesis", "keys", "record", "block", "checkpoint"), ("body", *optional))
     shape = _shape(receipt)
     # 1
-    if shape["format"] != FORMAT:
-        raise Refused("format is %s, not %s" % (ascii(shape["format"]), FORMAT))
+    expected = FORMAT_WITH_WITNESSES if shape["witnessed"] else FORMAT
+    if shape["format"] != expected:
+        raise Refused("format is %s, not %s" % (ascii(shape["format"]), expected))
     # 2
     ledger = shape["ledger"]
     genesis = _envelope(shape["genesis"], "genesis")
@@ -180,6 +204,7 @@ def _shape(receipt):
         "block_path": _path(block["path"], "block.path"),
         "checkpoint": text_of(receipt["checkpoint"], "checkpoint").encode(),
         "body": body,
+        "witnessed": witnessed_of(receipt),
     }
 
 

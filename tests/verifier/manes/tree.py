@@ -75,3 +75,27 @@ def root_from_path(leaf_hash, index, size, path):
         fn >>= 1
         sn >>= 1
     return result if sn == 0 else None
+
+
+def extends(old, new, path):
+    """True if `path` proves that the tree `new` extends the tree `old` (RFC 9162 §2.1.4.2). Both are (size, root)."""
+    if old[0] == new[0]:
+        return not path and old[1] == new[1]
+    if not 0 < old[0] < new[0] or not path:
+        return False
+    first, *rest = path if old[0] & (old[0] - 1) else [old[1], *path]
+    fn, sn = old[0] - 1, new[0] - 1
+    while fn & 1:
+        fn, sn = fn >> 1, sn >> 1
+    old_root = new_root = first
+    for sibling in rest:
+        if sn == 0:
+            return False
+        if fn & 1 or fn == sn:
+            old_root, new_root = node(sibling, old_root), node(sibling, new_root)
+            while not fn & 1 and fn != 0:
+                fn, sn = fn >> 1, sn >> 1
+        else:
+            new_root = node(new_root, sibling)
+        fn, sn = fn >> 1, sn >> 1
+    return sn == 0 and (old_root, new_root) == (old[1], new[1])

@@ -1,0 +1,104 @@
+"""Cosignatures of witnesses, and the tier `cosigned` (FORMAT.md, "Witnesses")."""
+
+from . import cbor, checkpoint, tree
+from .envelope import WITNESS
+from .errors import Refused, printable
+from .hashing import NoCache, base64_exact, sha256
+
+
+class Witness:
+    """A witness that the reader trusts."""
+
+    def __init__(self, text):
+        parts = text.split("+", 2)
+        typed = base64_exact(parts[2], "the key of a witness") if len(parts) == 3 else b""
+        self.name, self.key = parts[0], typed[1:]
+        is_name = self.name and self.name.isprintable() and " " not in self.name
+        if not is_name or len(typed) != 33 or typed[0] not in (1, 4) or self._id(typed[:1]).hex() != parts[1]:
+            raise Refused("%s is not the key of a witness" % printable(text))
+
+    def _id(self, algorithm):
+        return sha256(self.name.encode() + b"\n" + algorithm + self.key)[:4]
+
+    def time_in(self, note):
+        """The time of this witness's first line in the note, or None if there is no such line."""
+        text, _, lines = note.partition("\n\n")
+        start = checkpoint.DASH + self.name + " "
+        for line in lines.split("\n"):
+            try:
+                signed = base64_exact(line[len(start) :], "a cosignature") if line.startswith(start) else b""
+            except Refused:
+                continue
+            if signed[:4] != self._id(b"\x04"):
+                continue
+            time = int.from_bytes(signed[4:12], "big")
+            message = ("cosignature/v1\ntime %d\n%s\n" % (time, text)).encode()
+            if len(signed) != 76 or time == 0 or not NoCache.verify(self.key, message, signed[12:]):
+                raise Refused("a cosignature of %s is invalid" % self.name, code="witnesses")
+            return time
+        return None
+
+
+class Evidence:
+    """The notes of a folder or a file, and the place and the index of each record in question."""
+
+    def __init__(self):
+        self.notes, self.other_notes, self.records = [], [], []
+
+    def add_linked(self, note, path, ledger, own):
+        """Adds a note of a file. `own` is the size and the root of the file's checkpoint."""
+        origin, *head = checkpoint.head_of(note)
+        if origin != checkpoint.origin_of(ledger) or not tree.extends(*sorted([tuple(head), own]), path):
+            raise Refused("a cosigned checkpoint does not belong to the tree of the file")
+        self.notes.append(note)
+
+    def add_block(self, ledger, block):
+        """Adds the block that `ledger` has just accepted."""
+        for index, (record, body) in enumerate(zip(block.envelopes, block.bodies), block.header.first):
+            if record.kind != WITNESS:
+                self.records.append((ledger.blocks - 1, index))
+            elif record.status == 0 and body is not None and body.digest is None:
+                try:
+                    note = _note_in(body.inline)
+                    origin, size, root = checkpoint.head_of(note)
+                except Refused:
+                    continue
+                is_own = origin == checkpoint.origin_of(ledger.id) and ledger.tree.roots[size : size + 1] == [root]
+                (self.notes if is_own else self.other_notes).append(note)
+
+
+def _note_in(content):
+    body = cbor.decode(content)
+    if isinstance(body, cbor.Map) and len(body.pairs) == 3 and isinstance(body.get("note"), str):
+        if all(type(body.get(key)) is int and body.get(key) >= 0 for key in ("known", "records")):
+            return body.get("note")
+    raise Refused("the body has another form")
+
+
+def judge(report, evidence, witnesses, quorum, allow_unseen):
+    """Adds to a report what the witnesses have seen."""
+    sightings = []
+    for witness in witnesses:
+        if any(witness.time_in(note) for note in evidence.other_notes):
+            raise Refused("%s has cosigned another tree: the ledger was rewritten" % witness.name, code="witnesses")
+        timed = [(checkpoint.head_of(note)[1], witness.time_in(note)) for note in evidence.notes]
+        sightings.append([(size, time) for size, time in timed if time])
+
+    def seen(group, needed):
+        """How many records `needed` of these witnesses have seen, by when, and the range of the other records."""
+        size = sorted(max((size for size, _ in own), default=0) for own in group)[-needed]
+        places = [place for place, _ in evidence.records if place < size]
+        rest = [index for _, index in evidence.records[len(places) :]]
+        covering = [[time for size, time in own if size > places[-1]] for own in group if places]
+        times = sorted(min(own) for own in covering if own)
+        summary = {"records": len(places), "time": times[needed - 1] if places else None}
+        return summary, {"first": rest[0], "last": rest[-1]} if rest else None
+
+    summary, short = seen(sightings, quorum)
+    each = [{"name": witness.name, **seen([own], 1)[0]} for witness, own in zip(witnesses, sightings)]
+    report["witnesses"] = {"quorum": quorum, **summary, "short": short, "unseen": seen(sightings, 1)[1], "each": each}
+    if short and not (allow_unseen and summary["records"]):
+        message = "too few witnesses have seen the records from %(first)d to %(last)d" % short
+        report.update(Refused(message, code="witnesses").report())
+    else:
+        report["tier"] = "cosigned"
