@@ -30,6 +30,8 @@ tests:
       - { series: 'manes_problem{job="manes",instance="a",kind="space"}', values: 1x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="erasure"}', values: 1x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="verification"}', values: 1x30 }
+      - { series: 'manes_witness_conflict{job="manes",instance="a",witness="w"}', values: 1x30 }
+      - { series: 'manes_witness_lag_seconds{job="manes",instance="a",witness="w"}', values: 4000+60x30 }
       - { series: 'manes_ledger_stuck{job="manes",instance="a"}', values: 1x30 }
       - { series: 'manes_incoming_messages{job="manes",instance="a"}', values: 5x30 }
       - { series: 'manes_events_total{job="manes",instance="a"}', values: 7x30 }
@@ -43,6 +45,8 @@ tests:
           - { labels: '{alertname="ManesNoLeader"}', value: 1 }
           - { labels: '{alertname="ManesRecordsMissing"}', value: 2 }
           - { labels: '{alertname="ManesVerificationFailed"}', value: 1 }
+          - { labels: '{alertname="ManesWitnessConflict"}', value: 1 }
+          - { labels: '{alertname="ManesWitnessBehind"}', value: 1 }
           - { labels: '{alertname="ManesLedgerStuck"}', value: 1 }
           - { labels: '{alertname="ManesWorkRefused"}', value: 3 }
           - { labels: '{alertname="ManesEventsStopped"}', value: 2 }

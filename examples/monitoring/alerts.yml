@@ -27,6 +27,17 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The daily verification has failed on {{ $labels.instance }}; run `manes verify`"
+      - alert: ManesWitnessConflict
+        expr: manes_witness_conflict == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The witness {{ $labels.witness }} knows another history of {{ $labels.job }}; run `manes doctor`"
+      - alert: ManesWitnessBehind
+        expr: manes_witness_lag_seconds > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Records of {{ $labels.job }} have waited over an hour for the witness {{ $labels.witness }}"
       - alert: ManesLedgerStuck
         expr: manes_ledger_stuck == 1
         for: 1m

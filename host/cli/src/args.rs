@@ -288,6 +288,10 @@ pub(crate) enum CliCommand {
     /// Print the last signed checkpoint, to verify the ledger against it later
     #[command(after_help = "Example: manes checkpoint > today.checkpoint")]
     Checkpoint,
+    /// Print what the operator of a witness needs to know about this ledger
+    #[command(after_help = "Send the output again after each change of the keys.\n\
+            Example: manes witness")]
+    Witness,
     /// Copy the ledger, even while a host is running, and verify the copy
     #[command(after_help = "Example: manes backup /mnt/backup/2026-11-21")]
     Backup(BackupArgs),

@@ -305,7 +305,9 @@ async fn start(
         services().add_to(prepared.with_own(own).with_providers(providers)),
     )
     .await;
-    started.map_err(|error| with_manifest_line(&manifest, error))
+    let host = started.map_err(|error| with_manifest_line(&manifest, error))?;
+    host.set_last_duty(manes_server::witnesses::last_round);
+    Ok(host)
 }
 
 /// The providers of every host that this program starts. Add native capabilities here, with

@@ -84,6 +84,7 @@ impl Coverage {
             C::Agents
             | C::Hosts
             | C::Doctor
+            | C::Witness
             | C::Retry(_)
             | C::Backup(_)
             | C::Copy(_)

@@ -22,7 +22,7 @@ pub(crate) const GROUPS: [(&str, &str); 8] = [
         "emit cancel retry requeue dismiss log tail memory workspace",
     ),
     ("Improving answers", "fork eval score baseline"),
-    ("Proofs", "verify checkpoint receipt export key"),
+    ("Proofs", "verify checkpoint witness receipt export key"),
     ("Stored data", "backup restore copy compact forget"),
     ("Editors and shells", "schema completion"),
 ];

@@ -113,6 +113,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Log(args) => commands::log::log(global, &args),
         CliCommand::Verify(args) => commands::verify::verify(global, &args).await,
         CliCommand::Checkpoint => commands::backup::checkpoint(global).await,
+        CliCommand::Witness => commands::witness::witness(global),
         CliCommand::Backup(args) => commands::backup::backup(global, &args).await,
         CliCommand::Copy(args) => commands::copy::copy(global, args).await,
         CliCommand::Compact(args) => commands::compact::compact(global, &args).await,

@@ -120,6 +120,7 @@ impl Builder {
             services.close().await;
         }
         let host = Arc::new(started.map_err(|error| with_manifest_line(&manifest, error))?);
+        host.set_last_duty(manes_server::witnesses::last_round);
         let mut tasks = manes_wiring::duties(&host, folders.ledger.clone(), None);
         let api = host_api(host.clone(), folders.clone()).layer(authenticated_as("client/cli"));
         tasks.spawn(async {

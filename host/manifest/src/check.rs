@@ -83,6 +83,7 @@ impl Manifest {
         self.check_front_door()?;
         self.check_nats()?;
         self.check_sign_in()?;
+        self.check_witnesses()?;
         self.check_user_secrets()?;
         self.check_components()?;
         self.check_services()?;

@@ -44,6 +44,7 @@ pub mod text_file;
 mod times;
 mod toolboxes;
 mod void_limits;
+mod witness;
 mod workflow;
 mod workspace;
 
@@ -84,6 +85,7 @@ pub use services::{ExposeSection, MCP_CONCURRENCY_DEFAULT, McpAsk, McpSection, S
 pub use sign_in::SignInSection;
 pub use skills::{SKILLS_TOOL, may_run_in, skills_server};
 pub use toolboxes::MCP_FUNCTION;
+pub use witness::WitnessSection;
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection, workflow_in};
 pub use workspace::{WorkspaceLimits, WorkspaceScope, WorkspaceSection, workspace_name};
 
@@ -221,6 +223,9 @@ pub struct Manifest {
     /// Identity providers by name. The front door accepts their JWTs as chat tokens: see [signing in](sign-in.md).
     #[schemars(transform = schema::named)]
     pub sign_in: BTreeMap<String, SignInSection>,
+    /// [Witnesses](witnesses.md) by name: servers of other parties that cosign the checkpoints of the ledger.
+    #[schemars(transform = schema::named)]
+    pub witness: BTreeMap<String, WitnessSection>,
     /// Settings for [chats](chat.md) with customers.
     pub chat: ChatSection,
     /// The manifest's folder. Relative paths start here.

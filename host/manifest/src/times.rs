@@ -22,6 +22,10 @@ pub(crate) fn keep_alive<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'
     parse(deserializer, "\"15s\"")
 }
 
+pub(crate) fn every<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
+    parse(deserializer, "\"1m\"")
+}
+
 /// Zero is refused, because it often means "no limit".
 fn parse<'de, D: Deserializer<'de>>(deserializer: D, example: &str) -> Parsed<'de, D> {
     let text = String::deserialize(deserializer)?;

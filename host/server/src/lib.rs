@@ -35,6 +35,7 @@ mod state;
 mod turns;
 pub mod verification;
 mod watches;
+pub mod witnesses;
 
 pub use axum::Router;
 pub use axum::body::Body;

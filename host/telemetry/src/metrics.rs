@@ -71,6 +71,11 @@ struct ModelLabels {
     model: String,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct WitnessLabels {
+    witness: String,
+}
+
 type Durations<L> = Family<L, Histogram, fn() -> Histogram>;
 
 /// From 0.1 ms to about 7 minutes.
@@ -113,6 +118,9 @@ struct Gauges {
     ready: Family<AgentLabels, Gauge>,
     held_back: Family<AgentLabels, Gauge>,
     waiting: Family<WaitLabels, Gauge>,
+    witness_age: Family<WitnessLabels, Gauge>,
+    witness_lag: Family<WitnessLabels, Gauge>,
+    witness_conflict: Family<WitnessLabels, Gauge>,
     records: Gauge,
     stuck: Gauge,
     dead: Gauge,
@@ -355,7 +363,38 @@ impl Gauges {
         registry.register("ledger_stuck", help, gauges.stuck.clone());
         let help = "Dead letters that nobody has retried, requeued or dismissed";
         registry.register("open_dead_letters", help, gauges.dead.clone());
+        let help = "Age of the last cosignature of a witness";
+        registry.register("witness_age_seconds", help, gauges.witness_age.clone());
+        let help = "Age of the oldest record that a witness has not seen";
+        registry.register("witness_lag_seconds", help, gauges.witness_lag.clone());
+        let help = "1 if a witness knows a tree that this ledger does not extend";
+        registry.register("witness_conflict", help, gauges.witness_conflict.clone());
         gauges
+    }
+
+    fn read_witnesses(&self, host: &Host) {
+        let families = [&self.witness_age, &self.witness_lag, &self.witness_conflict];
+        families.into_iter().for_each(Family::clear);
+        let age =
+            |time_ns: u64| (host.now_ns().saturating_sub(time_ns) / 1_000_000_000).cast_signed();
+        for (name, section) in &host.manifest().witness {
+            let Ok(state) = query::WitnessState::read(host.ledger(), section.key.key) else {
+                continue;
+            };
+            let values = [
+                state.cosigned.map(|(time_ns, _)| age(time_ns)),
+                Some(state.unseen_since_ns.map_or(0, age)),
+                Some(state.conflict.is_some().into()),
+            ];
+            let labels = WitnessLabels {
+                witness: name.clone(),
+            };
+            for (family, value) in families.into_iter().zip(values) {
+                if let Some(value) = value {
+                    family.get_or_create(&labels).set(value);
+                }
+            }
+        }
     }
 
     async fn read(&self, host: &Host) {
@@ -395,6 +434,7 @@ impl Gauges {
                 family.get_or_create(&labels).set(number(value));
             }
         }
+        self.read_witnesses(host);
         let ledger = host.ledger();
         self.records.set(number(*ledger.durable().borrow()));
         self.stuck.set(i64::from(ledger.is_stuck()));

@@ -14,7 +14,7 @@ use manes_runtime::host::{Host, HostError};
 use manes_runtime::host::{retention, schedules};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::versions::{self, Versions};
-use manes_server::notify;
+use manes_server::{notify, witnesses};
 use manes_system::os;
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
@@ -70,7 +70,8 @@ pub fn deployed(
     Ok(Some((version.number, stored)))
 }
 
-/// Starts what a lasting host does by itself: it submits scheduled events, erases old content, and notifies people.
+/// Starts what a lasting host does by itself: it submits scheduled events, erases old content, notifies people, and collects
+/// the cosignatures of witnesses.
 #[must_use]
 pub fn duties(host: &Arc<Host>, ledger: PathBuf, public_url: Option<String>) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
@@ -78,6 +79,7 @@ pub fn duties(host: &Arc<Host>, ledger: PathBuf, public_url: Option<String>) -> 
     tasks.spawn(async move { schedules::run(&submitting).await });
     tasks.spawn(retention::run(host.clone(), ledger));
     tasks.spawn(notify::run(host.clone(), public_url));
+    tasks.spawn(witnesses::run(host.clone()));
     tasks
 }
 

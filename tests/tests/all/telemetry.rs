@@ -287,7 +287,10 @@ fn metrics_count_attempts_calls_denials_and_tokens() {
             &"manes_partition_info",
             &"manes_problem",
             &"manes_standby_lag_messages",
-            &"manes_waiting"
+            &"manes_waiting",
+            &"manes_witness_age_seconds",
+            &"manes_witness_conflict",
+            &"manes_witness_lag_seconds"
         ]
     );
     // The dashboard for Grafana uses only these metrics.

@@ -10,10 +10,11 @@ use crate::{context, paths, render, service};
 use manes_build::sources::{self, BuildTarget};
 use manes_build::toolchain::{Toolchain, ToolchainError};
 use manes_engine::sandbox::component::CompiledComponent;
+use manes_format::witness::WitnessBody;
 use manes_ledger::{LedgerReader, OpenError};
 use manes_process::{BUBBLEWRAP_CURE, Method};
 use manes_runtime::host::lacks;
-use manes_runtime::manifest::ComponentFiles;
+use manes_runtime::manifest::{ComponentFiles, WitnessSection};
 use manes_runtime::query;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,8 +23,9 @@ const RULES: &str = "rules";
 const MODELS: &str = "models";
 const CAPABILITIES: &str = "capabilities";
 const NATS: &str = "nats";
+const WITNESS: &str = "witness";
 /// The checks whose open findings are warnings.
-const WARNING: [&str; 4] = [RULES, MODELS, CAPABILITIES, NATS];
+const WARNING: [&str; 5] = [RULES, MODELS, CAPABILITIES, NATS, WITNESS];
 
 /// Result of one check.
 struct DoctorCheck {
@@ -72,6 +74,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         for mut check in [ledger(&part), host(&part).await]
             .into_iter()
             .chain(shared_ledger(&part))
+            .chain(witnesses(&part))
         {
             if let Some(number) = part.partition {
                 check.found = format!("partition {number}: {}", check.found);
@@ -125,7 +128,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
     } else if is_healthy
         && findings
             .iter()
-            .all(|finding| !WARNING.contains(&finding.what))
+            .all(|finding| finding.good.is_some() || !WARNING.contains(&finding.what))
     {
         print_note!("no problems found");
     }
@@ -476,6 +479,62 @@ fn shared_ledger(global: &Global) -> Vec<DoctorCheck> {
         }));
     }
     checks
+}
+
+/// What the ledger says about the witnesses of the manifest. This sends them nothing.
+fn witnesses(global: &Global) -> Vec<DoctorCheck> {
+    let sections = context::manifest(global).map(|manifest| manifest.witness);
+    let sections = sections.unwrap_or_default();
+    let Some(Ok(reader)) = sections.keys().next().map(|_| context::reader(global)) else {
+        return Vec::new();
+    };
+    let now_ns = manes_system::System::real().clock.now_ns();
+    let age = |time_ns: u64| Duration::from_secs(now_ns.saturating_sub(time_ns) / 1_000_000_000);
+    let check = |(name, section): (String, WitnessSection)| {
+        let state = match query::WitnessState::read(&reader, section.key.key) {
+            Ok(state) => state,
+            Err(error) => {
+                return DoctorCheck::bad(
+                    WITNESS,
+                    error.to_string(),
+                    "run `manes verify` for details",
+                );
+            }
+        };
+        if let Some(WitnessBody { known, .. }) = state.conflict {
+            let found = format!(
+                "possible fork or rollback: {name} has cosigned a tree of {known} blocks that this ledger does not extend"
+            );
+            return DoctorCheck::bad(
+                WITNESS,
+                found,
+                "see \"After a restore\" in docs/witnesses.md",
+            );
+        }
+        let Some((time_ns, _)) = state.cosigned else {
+            let help = "give its operator what `manes witness` prints; the log of a host says why it fails";
+            return DoctorCheck::open(WITNESS, format!("{name} has never cosigned"), help);
+        };
+        let found = format!(
+            "{name} last cosigned {} ago",
+            humantime::format_duration(age(time_ns))
+        );
+        match state.unseen_since_ns.map(age) {
+            None => DoctorCheck::good(WITNESS, format!("{found}, and has seen all records")),
+            Some(waited) if waited <= section.every().saturating_mul(2) => {
+                DoctorCheck::good(WITNESS, found)
+            }
+            Some(waited) => DoctorCheck::open(
+                WITNESS,
+                format!(
+                    "{found}, and records have waited for {}",
+                    humantime::format_duration(waited)
+                ),
+                "a running host keeps trying, and its log says why it fails",
+            ),
+        }
+    };
+    sections.into_iter().map(check).collect()
 }
 
 async fn host(global: &Global) -> DoctorCheck {

@@ -7,7 +7,8 @@ use crate::{context, output};
 use anyhow::Context as _;
 use manes_format::flow_file::ProvenFlow;
 use manes_format::ids::LedgerId;
-use manes_format::receipt::BuildError;
+use manes_format::receipt::{BuildError, Receipt};
+use manes_format::record::{Envelope, RecordKind};
 use manes_runtime::exported_flow::{self, ExportError};
 use manes_verify::flow;
 use std::path::Path;
@@ -42,6 +43,13 @@ pub(crate) async fn export(global: &Global, args: &ExportArgs) -> anyhow::Result
             file => break file?,
         }
     };
+    let is_own = |receipt: &&Receipt| {
+        let envelope = Envelope::decode(&receipt.record.envelope.0);
+        envelope.is_ok_and(|envelope| envelope.kind() != RecordKind::Deployment)
+    };
+    if let Some(last) = file.records.iter().rfind(is_own) {
+        super::witness::note_missing(global, &file.witnessed, last.block.place);
+    }
     output::bytes(file.to_json().as_bytes());
     Ok(CommandExit::Done)
 }

@@ -34,6 +34,7 @@ pub(crate) async fn key(
             let rotated = host.rotate_key(&RotateRequest { keep_old }).await;
             host.close().await?;
             let key = rotated?.key;
+            super::witness::note_new_keys(global);
             if global.json {
                 print_line!(
                     "{}",
@@ -62,6 +63,7 @@ pub(crate) async fn key(
             host.close().await?;
             revoked?;
             confirm(&view(global)?.keys, &key, true)?;
+            super::witness::note_new_keys(global);
             if global.json {
                 print_line!("{}", serde_json::json!({ "revoked": key }));
             } else {
@@ -120,6 +122,7 @@ async fn add(global: &Global, key: PublicKey) -> anyhow::Result<CommandExit> {
     host.close().await?;
     added?;
     confirm(&view(global)?.keys, &key, false)?;
+    super::witness::note_new_keys(global);
     if global.json {
         print_line!("{}", serde_json::json!({ "added": key }));
     } else {

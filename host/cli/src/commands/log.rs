@@ -238,6 +238,10 @@ fn detail(record: &RecordView) -> String {
             .zip(["chunk", "step", "connection", "result"])
             .find(|(status, _)| record.status == Some(*status))
             .map_or_else(String::new, |(_, part)| part.into()),
+        "witness" => match record.status {
+            Some(manes_format::witness::COSIGNED) => "cosigned".into(),
+            _ => "knows another tree".into(),
+        },
         "unknown" => "written by a newer version of manes".into(),
         _ => format!("by {}", text(&record.principal)),
     }

@@ -42,5 +42,6 @@ pub(crate) mod tools;
 pub(crate) mod up;
 pub(crate) mod verify;
 pub(crate) mod wit;
+pub(crate) mod witness;
 pub(crate) mod workflow;
 pub(crate) mod workspace;

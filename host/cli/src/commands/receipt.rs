@@ -5,9 +5,11 @@ use crate::exit::{CommandExit, usage};
 use crate::{context, output};
 use anyhow::Context as _;
 use manes_format::block::Block;
+use manes_format::checkpoint;
 use manes_format::ids::Digest;
 use manes_format::receipt::Receipt;
 use manes_ledger::{LedgerError, LedgerReader};
+use manes_runtime::query;
 
 /// Prints the receipt as JSON.
 pub(crate) async fn receipt(global: &Global, args: &ReceiptArgs) -> anyhow::Result<CommandExit> {
@@ -42,6 +44,9 @@ pub(crate) async fn receipt(global: &Global, args: &ReceiptArgs) -> anyhow::Resu
         return Err(error.into());
     }
     let receipt = receipt.map_err(|error| usage(error.to_string()))?;
+    let (_, head) = checkpoint::parse(&note)?;
+    let receipt = receipt.with_witnessed(query::cosignatures_for(&reader, args.record, head.size)?);
+    super::witness::note_missing(global, &receipt.witnessed, receipt.block.place);
     output::bytes(receipt.to_json().as_bytes());
     Ok(CommandExit::Done)
 }

@@ -185,7 +185,7 @@ const WORKFLOW: &[(&str, &str)] = &[
 /// These are texts, times or new names.
 const NAMING_NOTHING: &str = "
     agent.args agent.buckets capability.buckets agent.config agent.store capability.config expose.description keep_alive mcp.args people.keys retain retain_threads
-    retry_for role.prompt secret.header secret.query sign_in.user_prefix workflow.steps.name workflow.steps.take workflow.steps.within";
+    retry_for role.prompt secret.header secret.query sign_in.user_prefix witness.every workflow.steps.name workflow.steps.take workflow.steps.within";
 
 /// These name files, addresses, variables, or topics of clients. A missing one fails when it is used.
 const NAMING_THE_OUTSIDE: &str = "
@@ -199,7 +199,7 @@ const NAMING_THE_OUTSIDE: &str = "
     secret.command secret.env secret.file secret.to secret.url sign_in.audience sign_in.issuer sign_in.keys_url workspace.connect
     agent.optional_capabilities capability.optional_capabilities nats.url nats.in.headers nats.in.stream nats.in.subject nats.in.user
     nats.out.headers nats.out.stream nats.out.subject
-    workspace.at workspace.image workspace.read workspace.skip workspace.template";
+    witness.key witness.url workspace.at workspace.image workspace.read workspace.skip workspace.template";
 
 /// These name a part of a program, of a description of an API, or a credential. The build or the start of a host checks them.
 const NAMING_WHAT_IS_LOADED: &str = "

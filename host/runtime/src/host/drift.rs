@@ -175,6 +175,7 @@ pub(super) fn changed_settings(ours: &Manifest, theirs: &Manifest) -> Vec<&'stat
         ("nats", ours.nats != theirs.nats),
         ("notify", ours.notify != theirs.notify),
         ("sign_in", ours.sign_in != theirs.sign_in),
+        ("witness", ours.witness != theirs.witness),
         ("chat", ours.chat != theirs.chat),
         ("unstreamed", ours.unstreamed != theirs.unstreamed),
         ("expose", ours.expose != theirs.expose),

@@ -110,6 +110,7 @@ fn newest_features(manifest: &Manifest) -> BTreeSet<&'static str> {
         ("`undo_with`", steps().any(|step| step.undo_with.is_some())),
         ("`partial`", steps().any(|step| step.partial)),
         ("`[nats]`", manifest.nats != Default::default()),
+        ("a witness", !manifest.witness.is_empty()),
         ("`messaging`", has_setting(messaging::SETTING)),
         ("`stream`", has_setting(STREAM_SETTING)),
         ("WASI 0.3", has_setting(WASI_SETTING)),

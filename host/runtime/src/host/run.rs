@@ -17,6 +17,7 @@ use crate::native;
 use crate::proving::TaskReplayer;
 use crate::router::{self, AgentView, FullQueue, RouterCommand, RouterError, Routes};
 use crate::workers::WorkerSessions;
+use futures_util::future::BoxFuture;
 use manes_engine::content::event::{Event, EventContent};
 use manes_engine::content::turn::TURN;
 use manes_engine::journal::MemoryChange;
@@ -101,6 +102,7 @@ pub struct Host {
     pub(super) attachments: super::attachments::Attachments,
     pub(super) threads: super::chats::ThreadLocks,
     pub(super) others: std::sync::OnceLock<Arc<dyn super::OtherHosts>>,
+    last_duty: std::sync::OnceLock<LastDuty>,
     /// Locked while a user is erased.
     pub(super) forgetting: Mutex<()>,
     pub(super) commands: mpsc::Sender<RouterCommand>,
@@ -227,6 +229,7 @@ impl Host {
             attachments: super::attachments::Attachments::default(),
             threads: super::chats::ThreadLocks::default(),
             others: std::sync::OnceLock::new(),
+            last_duty: std::sync::OnceLock::new(),
             forgetting: Mutex::default(),
             commands,
             shortcut,
@@ -620,7 +623,18 @@ impl Host {
     pub async fn stop(&self) -> Result<(), HostError> {
         let is_simulated = self.context.system.clock.is_simulated();
         let snapshot = super::snapshots::store_at_stop(self.context.ledger.clone(), is_simulated);
-        self.stop_with(snapshot).await
+        self.stop_with(async {
+            if let Some(duty) = self.last_duty.get() {
+                duty(self).await;
+            }
+            snapshot.await;
+        })
+        .await
+    }
+
+    /// Lets [`Host::stop`] run `duty` after the last attempt, while the ledger is still open.
+    pub fn set_last_duty(&self, duty: LastDuty) {
+        self.last_duty.get_or_init(|| duty);
     }
 
     /// Like [`Host::stop`], but stores no snapshot, because another host waits for the ledger.
@@ -646,6 +660,8 @@ impl Host {
         Ok(closed?)
     }
 }
+
+type LastDuty = fn(&Host) -> BoxFuture<'_, ()>;
 
 impl Host {
     /// Closes the ledger immediately. The next host resumes the running attempts, as after a crash.

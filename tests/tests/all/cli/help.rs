@@ -3,7 +3,7 @@
 use super::cmd::Cmd;
 use super::desk::Desk;
 
-const COMMANDS: [&str; 44] = [
+const COMMANDS: [&str; 45] = [
     "token",
     "new",
     "setup",
@@ -33,6 +33,7 @@ const COMMANDS: [&str; 44] = [
     "resume",
     "verify",
     "checkpoint",
+    "witness",
     "backup",
     "key",
     "restore",

@@ -222,6 +222,7 @@ fn every_shape_is_as_it_is_documented() {
     shown("manes inspect", 0, manes(&["inspect", &other]));
     shown("manes verify", 0, manes(&["verify"]));
     shown("manes checkpoint", 0, manes(&["checkpoint"]));
+    shown("manes witness", 0, manes(&["witness"]));
     shown("manes key list", 0, manes(&["key"]));
     shown("manes key rotate", 0, manes(&["key", "rotate"]));
     shown("manes backup", 0, manes(&["backup", "copy"]));

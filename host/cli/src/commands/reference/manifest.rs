@@ -54,6 +54,7 @@ pub(super) fn page() -> anyhow::Result<String> {
         ("in", "`[nats.in.NAME]`"),
         ("out", "`[nats.out.NAME]`"),
         ("sign_in", "`[sign_in.NAME]`"),
+        ("witness", "`[witness.NAME]`"),
         ("chat", "`[chat]`"),
         ("schedule", "`[schedule.NAME]`"),
         ("model", "`[model.NAME]`"),

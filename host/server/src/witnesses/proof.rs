@@ -1,0 +1,76 @@
+//! A checkpoint with the proof that it extends an earlier tree.
+
+use crate::error::text;
+use manes_format::block::BlockHeader;
+use manes_format::checkpoint::{self, TreeHead};
+use manes_format::ids::Digest;
+use manes_format::tree::{self, Frontier};
+use manes_ledger::Ledger;
+
+/// What the host sends to a witness.
+pub(super) struct Offer {
+    pub(super) note: String,
+    pub(super) head: TreeHead,
+    /// The number of records that the checkpoint covers.
+    pub(super) records: u64,
+    /// The consistency proof. It is empty if the earlier tree is larger.
+    pub(super) path: Vec<Digest>,
+    /// The edge of the checkpoint's tree. With it, the next proof needs only the later blocks.
+    pub(super) edge: Frontier,
+}
+
+impl Offer {
+    /// Proves that `note` extends the ledger's first `old` blocks. `kept` is the edge of an earlier offer.
+    pub(super) fn new(
+        ledger: &dyn Ledger,
+        note: String,
+        old: u64,
+        kept: Option<Frontier>,
+    ) -> Result<Self, String> {
+        let (_, head) = checkpoint::parse(&note).map_err(|error| text(&error))?;
+        let old = old.min(head.size);
+        // An edge from before a restore belongs to another tree.
+        for mut edge in kept
+            .into_iter()
+            .filter(|edge| edge.size() <= old)
+            .chain([Frontier::default()])
+        {
+            let hashes = ledger.block_hashes_from(edge.size());
+            let hashes = hashes.map_err(|error| text(&error))?;
+            let mut added = Vec::new();
+            for (place, hash) in (edge.size()..head.size).zip(hashes) {
+                match place < old {
+                    true => edge.push(tree::leaf_hash(&hash.0)),
+                    false => added.push(tree::leaf_hash(&hash.0)),
+                }
+            }
+            let path = edge.consistency_path(&added);
+            added.into_iter().for_each(|leaf| edge.push(leaf));
+            if edge.root() == head.root {
+                let records = records_in(ledger, head.size)?;
+                return Ok(Self {
+                    note,
+                    head,
+                    records,
+                    path,
+                    edge,
+                });
+            }
+        }
+        Err("the blocks of the ledger do not lead to its checkpoint".to_owned())
+    }
+}
+
+/// The number of records in the first `size` blocks, which must be durable.
+fn records_in(ledger: &dyn Ledger, size: u64) -> Result<u64, String> {
+    let mut end = *ledger.durable().borrow();
+    while let Some(last) = end.checked_sub(1)
+        && let Some((place, block)) = ledger.block_of(last).map_err(|error| text(&error))?
+        && place >= size
+    {
+        end = BlockHeader::decode(&block.header)
+            .map_err(|error| text(&error))?
+            .first;
+    }
+    Ok(end)
+}
