@@ -57,6 +57,7 @@ mod upgrade;
 mod users;
 mod verifiers;
 mod waiting;
+mod witnesses;
 mod workers;
 mod workflows;
 mod workspaces;

@@ -277,6 +277,26 @@ fn the_smallest_example_does_what_its_page_says() {
 }
 
 #[test]
+fn a_witness_exposes_a_rewritten_flow_as_the_page_shows() {
+    let desk = Desk::new("");
+    let witness = crate::witnesses::MockWitness::start(desk.folder(), "witness.example.org");
+    let work = desk.folder().join("work");
+    std::fs::create_dir_all(&work).expect("a folder");
+    let manifest = std::fs::read_to_string(repository().join("examples/hello/manes.toml"));
+    let guests = repository().join("guests").display().to_string();
+    let manifest = manifest
+        .expect("a manifest")
+        .replace("../../guests", &guests);
+    std::fs::write(
+        work.join("manes.toml"),
+        manifest + &witness.section("notary"),
+    )
+    .expect("a manifest");
+    std::fs::write(work.join("witness.key"), &witness.key).expect("a key");
+    run_page_on("docs/witnesses.md", &desk);
+}
+
+#[test]
 fn an_agent_remembers_as_the_pages_show_it() {
     run_page_in("notes", &[], "examples/notes/README.md");
     run_page_in("notes", &[], "docs/memory.md");

@@ -10,6 +10,7 @@ mod nats;
 mod routing;
 mod rules;
 mod shares;
+mod witnesses;
 
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, Up};
