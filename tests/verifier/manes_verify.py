@@ -101,6 +101,8 @@ def demand(parser, options):
     if witnesses or options.quorum is not None or options.allow_unseen:
         if options.batch or options.ledger_id is None:
             parser.error("--witness needs --ledger-id, and does not work with --batch")
+        if options.allow_unseen and os.path.isfile(options.what[-1]):
+            parser.error("--allow-unseen works only for a ledger folder")
         if not 1 <= quorum <= len(witnesses) or len({each.key for each in witnesses}) < len(witnesses):
             parser.error("give different keys with --witness, and a quorum from 1 to their number")
     return witnesses, quorum

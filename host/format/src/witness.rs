@@ -183,3 +183,32 @@ impl Witnessed {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `litewitness` of Torchwood 0.9.0 has printed this key, and cosigned this note.
+    const KEY: &str = "witness.example.org+d5d71102+BDcsP3H3UCMUGTGq4eXXBWgGUHzS1ue+TRSm+A5DDRPv";
+    const NOTE: &str = "\
+manes.ledger/d58ce8442b8c2d06bdaf5f17f2466f89a628937c1647923f9618dd85edd914f4
+42
+xS8YUpBpNXl+iUSBusc6Wa/U3u+puIDrzYKh6g16jdE=
+
+— manes.ledger/d58ce8442b8c2d06bdaf5f17f2466f89a628937c1647923f9618dd85edd914f4 8xl9gK04ShEG+G+rBZLxQ9q3Z9zvL5XiTxh7bzArjOrS1qhKK+C+zRPoksE3YRFBBfIbPgf4tDNW6dYoapcoR9mF/wQ=
+— witness.example.org 1dcRAgAAAABrPUvxy13Ab2rcToN3ufHALhzSM5/04Pbk9wzkbjgNptoyJ8lpjXslmZKXIQHS7DWcUwxvKQ7KqD4a2uGg3FlR88zTAQ==
+";
+
+    #[test]
+    fn a_cosignature_of_another_implementation_holds_only_unchanged() {
+        let key: WitnessKey = KEY.parse().unwrap();
+        let time_in = |note: &str| Some(key.cosignature_in(note).ok()??.time);
+        assert_eq!(time_in(NOTE), Some(1_799_179_249));
+        let hosts_line = NOTE.find('—').unwrap()..NOTE.rfind('—').unwrap();
+        for at in (0..NOTE.len()).filter(|at| !hosts_line.contains(at)) {
+            let mut bytes = NOTE.as_bytes().to_vec();
+            bytes[at] ^= 1;
+            assert_eq!(time_in(&String::from_utf8_lossy(&bytes)), None, "byte {at}");
+        }
+    }
+}

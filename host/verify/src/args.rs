@@ -23,7 +23,7 @@ options
   --ledger-id HEX      the expected ledger id
   --witness KEY        a witness that you trust, as NAME+ID+KEY (repeatable); needs --ledger-id
   --quorum N           how many of these witnesses must have seen each record (default: all)
-  --allow-unseen       accept later records that too few have seen, and only report them
+  --allow-unseen       in a folder, accept the latest records that too few have seen, and report them
   --json               one JSON object on standard output
   --help, --version
 

@@ -68,6 +68,15 @@ fn main() -> ExitCode {
 }
 
 fn run(check: &AuditRequest) -> AuditOutcome {
+    // A rewritten flow would pass, because its file begins with an earlier deployment.
+    if check
+        .demand
+        .as_ref()
+        .is_some_and(|demand| demand.allows_unseen)
+        && check.path.is_file()
+    {
+        return AuditOutcome::Usage("--allow-unseen works only for a ledger folder".to_owned());
+    }
     let held: Result<Vec<_>, String> = check
         .checkpoints
         .iter()
@@ -174,7 +183,7 @@ fn witnessed(
     };
     let finding = verdict.finding();
     let tier = finding.as_ref().map_or(witnesses::TIER, |_| tier);
-    let (text, mut json) = report(tier);
+    let (text, mut json) = report(finding.as_ref().map_or(tier, |_| "no"));
     if let Value::Object(fields) = &mut json {
         fields.insert("tier".to_owned(), tier.into());
         fields.insert("witnesses".to_owned(), verdict.to_json());

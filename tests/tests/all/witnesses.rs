@@ -166,10 +166,7 @@ fn an_auditor_learns_which_records_a_quorum_has_seen() {
         "manes-receipt/1"
     );
     let id = shop.id();
-    assert_eq!(
-        audit(&plain, &id, &[a], &["--allow-unseen"], 5)["witnesses"]["records"],
-        0
-    );
+    assert_eq!(audit(&plain, &id, &[a], &[], 5)["witnesses"]["records"], 0);
 
     // A busy machine can miss the last round of a command, so a lasting host collects the cosignatures.
     for count in [2, 1] {
@@ -212,8 +209,19 @@ fn an_auditor_learns_which_records_a_quorum_has_seen() {
             report["witnesses"]["short"].is_object() && report["witnesses"]["unseen"].is_null()
         );
         audit(path, &id, &[a, b], &["--quorum", "1"], 0);
-        audit(path, &id, &[a, b], &["--allow-unseen"], 0);
         audit(path, &"0".repeat(64), &[a], &[], 5);
+    }
+
+    audit(&shop.desk.ledger(), &id, &[a, b], &["--allow-unseen"], 0);
+    for verifier in [
+        Cmd::program(binary("manes-verify")),
+        python("manes_verify.py"),
+    ] {
+        let lenient = ["--ledger-id", &id, "--witness", &b.key, "--allow-unseen"];
+        verifier
+            .arg(&one)
+            .args(lenient)
+            .refuses(2, &["only for a ledger folder"]);
     }
 
     let receipt = shop.save("receipt 3", "record.json");
@@ -446,6 +454,17 @@ fn work_goes_on_while_a_witness_hangs_or_lacks_a_new_key() {
     assert_eq!(records(), before);
     assert!(!up.terminate().stderr.contains("fork"));
     audit(&shop.desk.ledger(), &id, &[a], &[], 0);
+}
+
+#[test]
+fn a_command_with_its_own_host_says_why_a_witness_has_not_cosigned() {
+    let shop = Shop::new(1);
+    fs::write(shop.desk.folder().join("keys"), "").unwrap();
+    let (_, errors) = shop.greet("Ada");
+    assert!(
+        errors.contains("the witness a has not cosigned"),
+        "{errors}"
+    );
 }
 
 #[test]
