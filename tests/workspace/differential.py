@@ -149,7 +149,8 @@ class Shell:
         came = {path: old if old in known else path for path, old in came.items()}
         self.ever |= known
         self.kept = {path for path, old in came.items() if old in known or path in self.ever or not is_skipped(path)}
-        self.origins = {path: self.origins[old] for path, old in came.items() if old in self.origins}
+        # A file that was created in the place of a removed one counts as that file.
+        self.origins = {path: self.origins.get(old, old) for path, old in came.items()}
         return ("run", {"command": command}), printed
 
     def edit(self, path: str) -> tuple[Call, str]:
