@@ -2,6 +2,7 @@
 
     mock_witness.py FOLDER NAME            serves; it writes each request to FOLDER/NAME.requests
     mock_witness.py FOLDER NAME forged     writes a ledger to FOLDER that reuses a cosignature of another tree
+    mock_witness.py FILE NAME backdated    writes a flow whose middle record comes from a later block
 
 If FOLDER/keys exists, the witness accepts only the log keys in that file.
 """
@@ -14,7 +15,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import support
-from manes import checkpoint, hashing, tree
+from manes import cbor, checkpoint, hashing, tree
 from manes.errors import Refused
 
 FOLDER, NAME = Path(sys.argv[1]), sys.argv[2]
@@ -86,8 +87,38 @@ def write_forged():
     print(forged.ledger.hex())
 
 
-if sys.argv[3:] == ["forged"]:
-    write_forged()
+def write_backdated():
+    writer, flow = support.Writer(), b"f" * 16
+    events = [[{0: 3, 1: 1, 5: flow, 7: topic}] for topic in ("placed", "closed", "approved")]
+    # The blocks claim that their records have these indexes.
+    indexes = [2, 4, 3]
+    for event, index in zip(events, indexes, strict=True):
+        writer.block(event, header={7: index})
+    blocks = [cbor.decode(payload) for payload in writer.payloads]
+    leaves = [tree.leaf(hashing.sha256(block[0])) for block in blocks]
+    note = writer.note().decode()
+
+    def receipt(place):
+        header, seal, envelopes, _ = blocks[place]
+        path = [leaves[place ^ 1], tree.root_of(leaves[2:] if place < 2 else leaves[:2])]
+        enrolment = support.key_record(writer.ledger, support.HOST)
+        return {
+            "format": "manes-receipt/1",
+            "ledger": writer.ledger,
+            "genesis": writer.genesis,
+            "keys": [{"key": enrolment[24], "signature": enrolment[25]}],
+            "record": {"index": indexes[place - 1], "envelope": envelopes[0], "path": []},
+            "block": {"place": place, "header": header, "signature": seal[0][2], "path": path},
+            "checkpoint": note,
+        }
+
+    file = {"format": "manes-flow/3", "flow": flow, "records": [receipt(1), receipt(3), receipt(2)], "components": []}
+    FOLDER.write_text(json.dumps({**file, "witnessed": [{"note": note + cosign(note), "path": []}]}, default=bytes.hex))
+    print(writer.ledger.hex())
+
+
+if sys.argv[3:]:
+    {"forged": write_forged, "backdated": write_backdated}[sys.argv[3]]()
 else:
     server = HTTPServer(("127.0.0.1", 0), Handler)
     print(json.dumps({"url": f"http://127.0.0.1:{server.server_port}", "key": KEY}), flush=True)

@@ -359,8 +359,14 @@ pub(crate) async fn ledger(
         EmbeddedLedger::open(&folder, &home, System::real(), options)
     };
     let mut ledger = open();
-    for _ in 0..LOCK_CHECKS {
-        if !matches!(ledger, Err(OpenError::Locked { .. })) {
+    // A host that stops keeps the ledger until its witnesses have answered.
+    let has_witnesses = || manifest(global).is_ok_and(|manifest| !manifest.witness.is_empty());
+    let last_round = manes_server::witnesses::LAST_ROUND_MAX;
+    let is_locked = |ledger: &Result<_, _>| matches!(ledger, Err(OpenError::Locked { .. }));
+    let further = (is_locked(&ledger) && has_witnesses()).then_some(last_round);
+    let further = further.unwrap_or_default().as_millis() / LOCK_INTERVAL.as_millis();
+    for _ in 0..u128::from(LOCK_CHECKS) + further {
+        if !is_locked(&ledger) {
             break;
         }
         tokio::time::sleep(LOCK_INTERVAL).await;

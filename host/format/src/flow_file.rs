@@ -57,9 +57,7 @@ impl ProvenFlow {
     pub fn own_records(&self) -> impl Iterator<Item = &Proven> {
         let mut records = self.records.iter();
         let last = records.rposition(|record| !is_deployment(&record.envelope));
-        self.records
-            .iter()
-            .take(last.map_or(usize::MAX, |last| last + 1))
+        self.records.iter().take(last.map_or(0, |last| last + 1))
     }
 }
 
@@ -163,7 +161,9 @@ impl FlowFile {
         let mut activations = HashSet::new();
         for receipt in &self.records {
             let index = receipt.record.index;
-            let is_next = records.last().is_none_or(|last| last.index < index);
+            // An index is a claim of the host. Only the place of a block shows when it was added.
+            let precedes = |last: &Proven| last.index < index && last.place <= receipt.block.place;
+            let is_next = records.last().is_none_or(precedes);
             if receipt.checkpoint != first.checkpoint || !is_next {
                 return Err(FlowFileError::Order { index });
             }

@@ -11,12 +11,12 @@ use crate::witnesses::Evidence;
 use manes_format::block::{Block, StoredBody};
 use manes_format::cbor::Item;
 use manes_format::checkpoint::{self, TreeHead};
-use manes_format::ids::{Digest, LedgerId};
+use manes_format::ids::{Digest, LedgerId, PublicKey};
 use manes_format::packed::unpack_in;
-use manes_format::record::RecordKind;
+use manes_format::record::{Envelope, RecordKind};
 use manes_format::segment::{Frame, FrameError, Frames};
 use manes_format::verify::{ChainVerifier, ExtendsError, VerifiedBlock};
-use manes_format::witness::{COSIGNED, WitnessBody};
+use manes_format::witness::{CONFLICT, COSIGNED, WitnessBody};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -201,22 +201,25 @@ impl Audit<'_> {
         };
         let records = checked.envelopes.iter().zip(&block.bodies);
         for (index, (envelope, body)) in (checked.header.first..).zip(records) {
-            if envelope.kind() != RecordKind::Witness {
+            let Some((witness, note)) = answer_of_witness(envelope, body) else {
                 match evidence.records.last_mut() {
                     Some((last, run)) if (*last, run.end) == (place, index) => run.end += 1,
                     _ => evidence.records.push((place, index..index + 1)),
                 }
-            } else if envelope.status == Some(COSIGNED)
-                && let StoredBody::Inline { bytes, .. } = body
-                && let Some(WitnessBody { note, .. }) = WitnessBody::decode(bytes)
-                && let Ok((ledger, head)) = checkpoint::parse(&note)
-            {
-                let is_own = self.chain.ledger() == Some(ledger)
-                    && self.chain.root_at(head.size) == Some(head.root);
-                match is_own {
-                    true => evidence.notes.push(note),
-                    false => evidence.other_notes.push(note),
-                }
+                continue;
+            };
+            if envelope.status == Some(CONFLICT) {
+                evidence.refusing.insert(witness);
+                continue;
+            }
+            evidence.refusing.remove(&witness);
+            let is_own = checkpoint::parse(&note).is_ok_and(|(ledger, head)| {
+                self.chain.ledger() == Some(ledger)
+                    && self.chain.root_at(head.size) == Some(head.root)
+            });
+            match is_own {
+                true => evidence.notes.push(note),
+                false => evidence.other_notes.push(note),
             }
         }
     }
@@ -365,6 +368,19 @@ impl Audit<'_> {
             leftovers: self.layout.leftovers,
         })
     }
+}
+
+/// The witness and the note in a record, if it has the form of a witness's answer.
+fn answer_of_witness(envelope: &Envelope, body: &StoredBody) -> Option<(PublicKey, String)> {
+    let is_answer = envelope.kind() == RecordKind::Witness
+        && matches!(envelope.status, Some(COSIGNED | CONFLICT))
+        && envelope.flow.is_none();
+    let (true, StoredBody::Inline { bytes, .. }) = (is_answer, body) else {
+        return None;
+    };
+    let WitnessBody { note, .. } = WitnessBody::decode(bytes)?;
+    checkpoint::parse(&note).ok()?;
+    Some((envelope.key?, note))
 }
 
 fn read_blob(root: &Path, layout: &LedgerLayout, digest: &Digest) -> Result<Vec<u8>, AuditFinding> {

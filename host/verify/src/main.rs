@@ -182,7 +182,11 @@ fn witnessed(
         }
     };
     let finding = verdict.finding();
-    let tier = finding.as_ref().map_or(witnesses::TIER, |_| tier);
+    let tier = if verdict.is_cosigned() {
+        witnesses::TIER
+    } else {
+        tier
+    };
     let (text, mut json) = report(finding.as_ref().map_or(tier, |_| "no"));
     if let Value::Object(fields) = &mut json {
         fields.insert("tier".to_owned(), tier.into());
@@ -234,7 +238,20 @@ fn run_audit(check: &AuditRequest, held: Vec<Vec<u8>>) -> AuditOutcome {
         Ok(audited) => audited,
         Err(finding) => return AuditOutcome::NotVerified(finding.to_string(), finding.to_json()),
     };
-    let shown = |_: &str| (report.to_string(), report.to_json());
+    let shown = |tier: &str| match check.demand {
+        Some(_) => (
+            format!(
+                "{report}cosigned  {}\n",
+                if tier == witnesses::TIER {
+                    "all records"
+                } else {
+                    "not all records; the others may have been rewritten"
+                }
+            ),
+            report.to_json(),
+        ),
+        None => (report.to_string(), report.to_json()),
+    };
     match (
         witnessed(check, &evidence, report.tier.name(), shown),
         report.finding(),

@@ -2,9 +2,11 @@
 
 use crate::report::escape_control;
 use manes_format::checkpoint;
+use manes_format::ids::PublicKey;
 use manes_format::receipt::Proven;
 use manes_format::witness::WitnessKey;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The name of the tier in reports.
@@ -30,6 +32,8 @@ pub struct Evidence {
     pub(crate) notes: Vec<String>,
     /// Checkpoints of other trees.
     pub(crate) other_notes: Vec<String>,
+    /// The witnesses whose last record is a refusal.
+    pub(crate) refusing: BTreeSet<PublicKey>,
     /// The indexes of the records in question, with the places of their blocks, in ascending order.
     pub(crate) records: Vec<(u64, Range<u64>)>,
 }
@@ -41,8 +45,8 @@ impl Evidence {
         let placed = |record: &Proven| (record.place, record.index..record.index.saturating_add(1));
         Self {
             notes: notes.to_vec(),
-            other_notes: Vec::new(),
             records: records.into_iter().map(placed).collect(),
+            ..Self::default()
         }
     }
 
@@ -117,14 +121,20 @@ pub struct Verdict {
     short: Option<(u64, u64)>,
     /// The first and the last record that none has seen.
     unseen: Option<(u64, u64)>,
+    /// The name of a witness that knows another tree, according to the ledger itself.
+    refusing: Option<String>,
 }
 
 impl Demand {
     /// Checks the cosignatures.
     ///
     /// # Errors
-    /// One of the auditor's witnesses has an invalid signature, or has cosigned another tree.
+    /// One of the auditor's witnesses has an invalid signature, or has cosigned another tree. Or no record is in question.
     pub fn judge(&self, evidence: &Evidence) -> Result<Verdict, String> {
+        if evidence.records.is_empty() {
+            return Err("the file contains no record of its flow".to_owned());
+        }
+        let refuses = |witness: &&WitnessKey| evidence.refusing.contains(&witness.key);
         let of = |witness| Sightings::of(witness, evidence);
         let all = self
             .witnesses
@@ -145,6 +155,11 @@ impl Demand {
         let alone = |one| seen(Sightings::size(one), std::slice::from_ref(one), 1);
         Ok(Verdict {
             demand: self.clone(),
+            refusing: self
+                .witnesses
+                .iter()
+                .find(refuses)
+                .map(|witness| witness.name.clone()),
             each: all.iter().map(alone).collect(),
             by_quorum: seen(size_of(self.quorum), &all, self.quorum),
             short: evidence.beyond(size_of(self.quorum)),
@@ -154,11 +169,29 @@ impl Demand {
 }
 
 impl Verdict {
+    /// True if the quorum has seen all records in question.
+    #[must_use]
+    pub const fn is_cosigned(&self) -> bool {
+        self.short.is_none()
+    }
+
     /// Why the demand is not met. `None` if it is met.
     #[must_use]
     pub fn finding(&self) -> Option<String> {
-        let is_allowed = self.demand.allows_unseen && self.by_quorum.records > 0;
-        let short = records_text(self.short.filter(|_| !is_allowed)?);
+        let short = records_text(self.short?);
+        if let Some(name) = &self.refusing {
+            return Some(format!(
+                "too few witnesses have seen {short}, and {name} knows another history: the ledger was restored or rewritten"
+            ));
+        }
+        if self.demand.allows_unseen && self.by_quorum.records > 0 {
+            return None;
+        }
+        if self.each.iter().all(|seen| seen.records == 0) {
+            return Some(format!(
+                "none of your witnesses has seen {short}; check their keys, and ask for a copy with their cosignatures"
+            ));
+        }
         let who = match self.demand.quorum {
             1 => "none of your witnesses has".to_owned(),
             quorum => format!("fewer than {quorum} of your witnesses have"),
@@ -218,7 +251,8 @@ impl Verdict {
             )
         }));
         let unseen = self.unseen.map(records_text);
-        lines.push(("unseen", unseen.unwrap_or_else(|| "none".to_owned())));
+        let none = self.is_cosigned().then(|| "none".to_owned());
+        lines.extend(unseen.or(none).map(|unseen| ("unseen", unseen)));
         let line =
             |(name, value): (&str, String)| format!("{name:<10}{}\n", escape_control(&value));
         lines.into_iter().map(line).collect()

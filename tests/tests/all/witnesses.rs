@@ -212,7 +212,10 @@ fn an_auditor_learns_which_records_a_quorum_has_seen() {
         audit(path, &"0".repeat(64), &[a], &[], 5);
     }
 
-    audit(&shop.desk.ledger(), &id, &[a, b], &["--allow-unseen"], 0);
+    assert_eq!(
+        audit(&shop.desk.ledger(), &id, &[a, b], &["--allow-unseen"], 0)["tier"],
+        "consistent"
+    );
     for verifier in [
         Cmd::program(binary("manes-verify")),
         python("manes_verify.py"),
@@ -282,6 +285,27 @@ fn a_changed_cosignature_or_proof_is_refused() {
             audit(&path, &id, &[a], &[], 5);
         }
     }
+    let path = shop.save(&format!("export {flow}"), "flow.manes");
+    let mut stripped = read(&path);
+    stripped["records"].as_array_mut().unwrap().truncate(1);
+    fs::write(&path, stripped.to_string()).unwrap();
+    audit(&path, &id, &[], &[], 0);
+    audit(&path, &id, &[a], &[], 5);
+
+    let id = python("mock_witness.py")
+        .arg(&path)
+        .args(["a.example", "backdated"])
+        .ok()
+        .stdout;
+    let report = audit(&path, id.trim(), &[a], &[], 5);
+    assert!(
+        report["finding"]["message"]
+            .as_str()
+            .unwrap()
+            .contains("not in order"),
+        "{report}"
+    );
+
     let forged = shop.desk.folder().join("forged");
     let id = python("mock_witness.py")
         .arg(&forged)
@@ -381,7 +405,7 @@ fn a_rollback_and_a_fork_are_reported_until_the_witness_is_replaced() {
     let (id, export) = (shop.id(), format!("export {}", flows[0]));
     audit(&shop.save(&export, "forged.manes"), &id, &[], &[], 0);
     audit(&shop.save(&export, "forged.manes"), &id, &[a], &[], 5);
-    audit(&shop.desk.ledger(), &id, &[a], &[], 5);
+    audit(&shop.desk.ledger(), &id, &[a], &["--allow-unseen"], 5);
 
     let manifest = fs::read_to_string(shop.desk.manifest()).unwrap();
     shop.desk
@@ -465,6 +489,18 @@ fn a_command_with_its_own_host_says_why_a_witness_has_not_cosigned() {
         errors.contains("the witness a has not cosigned"),
         "{errors}"
     );
+}
+
+#[test]
+fn a_command_outwaits_a_host_that_waits_for_a_witness() {
+    let shop = Shop::new(1);
+    shop.witnesses[0].process.signal("STOP");
+    let up = shop.desk.up();
+    up.signal("TERM");
+    until("the stop", || {
+        up.errors().contains("stopping").then_some(())
+    });
+    shop.manes("key rotate").ok();
 }
 
 #[test]

@@ -43,7 +43,8 @@ def _verify(data, verify_signature, ledger_id, held, evidence):
         # 2
         report, shape = receipt.verify_parsed(item, verify_signature, ledger_id, held)
         checkpoint = checkpoint or shape["checkpoint"]
-        if report["index"] <= last or shape["checkpoint"] != checkpoint:
+        is_earlier = placed and report["block"] < placed[-1][0]
+        if report["index"] <= last or is_earlier or shape["checkpoint"] != checkpoint:
             raise Refused("record %d has another checkpoint, or is not in order" % report["index"])
         last = report["index"]
         # 3
@@ -58,7 +59,7 @@ def _verify(data, verify_signature, ledger_id, held, evidence):
             named.add(record.component)
         placed.append((report["block"], last))
         own = own if record.kind == DEPLOYMENT else len(placed)
-    receipt.add_evidence(evidence, witnessed, report, placed[:own] or placed)
+    receipt.add_evidence(evidence, witnessed, report, placed[:own])
     # 4
     components = []
     for artifact in artifacts:

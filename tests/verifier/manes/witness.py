@@ -43,7 +43,7 @@ class Evidence:
     """The notes of a folder or a file, and the place and the index of each record in question."""
 
     def __init__(self):
-        self.notes, self.other_notes, self.records = [], [], []
+        self.notes, self.other_notes, self.records, self.refusing = [], [], [], set()
 
     def add_linked(self, note, path, ledger, own):
         """Adds a note of a file. `own` is the size and the root of the file's checkpoint."""
@@ -55,28 +55,33 @@ class Evidence:
     def add_block(self, ledger, block):
         """Adds the block that `ledger` has just accepted."""
         for index, (record, body) in enumerate(zip(block.envelopes, block.bodies), block.header.first):
-            if record.kind != WITNESS:
+            try:
+                note = _note_in(record, body)
+                origin, size, root = checkpoint.head_of(note)
+            except Refused:
                 self.records.append((ledger.blocks - 1, index))
-            elif record.status == 0 and body is not None and body.digest is None:
-                try:
-                    note = _note_in(body.inline)
-                    origin, size, root = checkpoint.head_of(note)
-                except Refused:
-                    continue
-                is_own = origin == checkpoint.origin_of(ledger.id) and ledger.tree.roots[size : size + 1] == [root]
-                (self.notes if is_own else self.other_notes).append(note)
+                continue
+            if record.status == 1:
+                self.refusing.add(record.key)
+                continue
+            self.refusing.discard(record.key)
+            is_own = origin == checkpoint.origin_of(ledger.id) and ledger.tree.roots[size : size + 1] == [root]
+            (self.notes if is_own else self.other_notes).append(note)
 
 
-def _note_in(content):
-    body = cbor.decode(content)
+def _note_in(record, stored):
+    is_answer = record.kind == WITNESS and record.status in (0, 1) and record.key and record.flow is None
+    body = cbor.decode(stored.inline) if is_answer and stored is not None and stored.digest is None else None
     if isinstance(body, cbor.Map) and len(body.pairs) == 3 and isinstance(body.get("note"), str):
         if all(type(body.get(key)) is int and body.get(key) >= 0 for key in ("known", "records")):
             return body.get("note")
-    raise Refused("the body has another form")
+    raise Refused("the record is not the answer of a witness")
 
 
 def judge(report, evidence, witnesses, quorum, allow_unseen):
     """Adds to a report what the witnesses have seen."""
+    if not evidence.records:
+        raise Refused("the file contains no record of its flow", code="witnesses")
     sightings = []
     for witness in witnesses:
         if any(witness.time_in(note) for note in evidence.other_notes):
@@ -97,8 +102,9 @@ def judge(report, evidence, witnesses, quorum, allow_unseen):
     summary, short = seen(sightings, quorum)
     each = [{"name": witness.name, **seen([own], 1)[0]} for witness, own in zip(witnesses, sightings)]
     report["witnesses"] = {"quorum": quorum, **summary, "short": short, "unseen": seen(sightings, 1)[1], "each": each}
-    if short and not (allow_unseen and summary["records"]):
+    is_refused = any(witness.key in evidence.refusing for witness in witnesses)
+    if not short:
+        report["tier"] = "cosigned"
+    elif is_refused or not (allow_unseen and summary["records"]):
         message = "too few witnesses have seen the records from %(first)d to %(last)d" % short
         report.update(Refused(message, code="witnesses").report())
-    else:
-        report["tier"] = "cosigned"

@@ -26,7 +26,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Longest pause after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a stopping host waits for its witnesses.
-const LAST_ROUND_MAX: Duration = Duration::from_secs(5);
+pub const LAST_ROUND_MAX: Duration = Duration::from_secs(5);
 /// How often a witness may correct the size of its tree in one round.
 const CORRECTIONS_MAX: u32 = 3;
 
@@ -116,7 +116,11 @@ impl<'a> Witness<'a> {
             .as_ref()
             .and_then(|(_, body)| checkpoint::parse(&body.note).ok());
         let cosigned = last.map_or(0, |(_, head)| head.size);
-        let (status, body) = self.exchange(cosigned).await?;
+        let presumed = state
+            .conflict
+            .as_ref()
+            .map_or(cosigned, |refusal| refusal.known);
+        let (status, body) = self.exchange(presumed).await?;
         // A host that has lost the lead fails here, so it does not mistake the tree of its successor for a fork.
         if status == COSIGNED || state.conflict.is_none() {
             self.record(&state, status, &body).await?;
@@ -142,8 +146,7 @@ impl<'a> Witness<'a> {
             let (ledger, name) = (self.host.ledger().clone(), file.clone());
             // Each checkpoint is newer than what the witness has said, so a larger tree cannot be one of this host.
             let note = ledger.checkpoint().await.map_err(|error| text(&error))?;
-            let kept = move |ledger: &dyn manes_ledger::Ledger| ledger.derived()?.load(&name);
-            let offer = blocking(move || Offer::new(&*ledger, note, known, kept(&*ledger))).await?;
+            let offer = blocking(move || Offer::new(&*ledger, note, known, &name)).await?;
             let answer = match known <= offer.head.size {
                 true => {
                     protocol::add_checkpoint(self.section, known, &offer.path, &offer.note).await?
@@ -159,12 +162,7 @@ impl<'a> Witness<'a> {
             match answer {
                 Answer::Knows(size) => known = size,
                 Answer::Refused => return Ok((CONFLICT, body(offer.note))),
-                Answer::Cosigned(note) => {
-                    if let Some(derived) = self.host.ledger().derived() {
-                        derived.save(&file, &offer.edge);
-                    }
-                    return Ok((COSIGNED, body(note)));
-                }
+                Answer::Cosigned(note) => return Ok((COSIGNED, body(note))),
             }
         }
         Err(

@@ -13,52 +13,59 @@ pub(super) struct Offer {
     pub(super) head: TreeHead,
     /// The number of records that the checkpoint covers.
     pub(super) records: u64,
-    /// The consistency proof. It is empty if the earlier tree is larger.
+    /// The consistency proof.
     pub(super) path: Vec<Digest>,
-    /// The edge of the checkpoint's tree. With it, the next proof needs only the later blocks.
-    pub(super) edge: Frontier,
 }
 
 impl Offer {
-    /// Proves that `note` extends the ledger's first `old` blocks. `kept` is the edge of an earlier offer.
+    /// Proves that `note` extends the ledger's first `old` blocks. The derived file `file` keeps the edge of that tree, so that the
+    /// next proof needs only the later blocks.
     pub(super) fn new(
         ledger: &dyn Ledger,
         note: String,
         old: u64,
-        kept: Option<Frontier>,
+        file: &str,
     ) -> Result<Self, String> {
         let (_, head) = checkpoint::parse(&note).map_err(|error| text(&error))?;
-        let old = old.min(head.size);
-        // An edge from before a restore belongs to another tree.
-        for mut edge in kept
-            .into_iter()
-            .filter(|edge| edge.size() <= old)
-            .chain([Frontier::default()])
-        {
-            let hashes = ledger.block_hashes_from(edge.size());
-            let hashes = hashes.map_err(|error| text(&error))?;
-            let mut added = Vec::new();
-            for (place, hash) in (edge.size()..head.size).zip(hashes) {
-                match place < old {
-                    true => edge.push(tree::leaf_hash(&hash.0)),
-                    false => added.push(tree::leaf_hash(&hash.0)),
-                }
-            }
-            let path = edge.consistency_path(&added);
-            added.into_iter().for_each(|leaf| edge.push(leaf));
-            if edge.root() == head.root {
-                let records = records_in(ledger, head.size)?;
-                return Ok(Self {
-                    note,
-                    head,
-                    records,
-                    path,
-                    edge,
-                });
+        let path = match (1..head.size).contains(&old) {
+            true => path(ledger, old, &head, file)?,
+            false => Vec::new(),
+        };
+        let records = records_in(ledger, head.size)?;
+        Ok(Self {
+            note,
+            head,
+            records,
+            path,
+        })
+    }
+}
+
+fn path(ledger: &dyn Ledger, old: u64, head: &TreeHead, file: &str) -> Result<Vec<Digest>, String> {
+    let derived = ledger.derived();
+    let kept = derived
+        .iter()
+        .filter_map(|derived| derived.load::<Frontier>(file));
+    // An edge from before a restore belongs to another tree.
+    for mut edge in kept
+        .filter(|edge| edge.size() <= old)
+        .chain([Frontier::default()])
+    {
+        let hashes = ledger.block_hashes_from(edge.size());
+        let mut added = Vec::new();
+        for (place, hash) in (edge.size()..head.size).zip(hashes.map_err(|error| text(&error))?) {
+            match place < old {
+                true => edge.push(tree::leaf_hash(&hash.0)),
+                false => added.push(tree::leaf_hash(&hash.0)),
             }
         }
-        Err("the blocks of the ledger do not lead to its checkpoint".to_owned())
+        let path = edge.consistency_path(&added);
+        if tree::verify_consistency((old, edge.root()), (head.size, head.root), &path) {
+            derived.iter().for_each(|derived| derived.save(file, &edge));
+            return Ok(path);
+        }
     }
+    Err("the blocks of the ledger do not lead to its checkpoint".to_owned())
 }
 
 /// The number of records in the first `size` blocks, which must be durable.

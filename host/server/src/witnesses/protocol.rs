@@ -53,7 +53,10 @@ pub(super) async fn add_checkpoint(
             Err(_) => Err(format!("it answers with {status}, but names no size")),
         },
         StatusCode::UNPROCESSABLE_ENTITY => Ok(Answer::Refused),
-        StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => Err(format!(
+        StatusCode::FORBIDDEN => Err(format!(
+            "it answers with {status}, so it lacks this ledger or this host's key; give its operator what `manes witness` prints"
+        )),
+        StatusCode::NOT_FOUND => Err(format!(
             "it answers with {status}; check `url`, and give its operator what `manes witness` prints"
         )),
         _ => Err(format!("it answers with {status}")),

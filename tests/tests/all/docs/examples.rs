@@ -25,7 +25,7 @@ enum Needs {
 }
 
 /// The beginning of each example, what it needs, and its exit code in the prepared folder.
-const EXAMPLES: [(&str, Needs, i32); 72] = [
+const EXAMPLES: [(&str, Needs, i32); 73] = [
     ("manes agents", Needs::Host, 0),
     ("manes answer 7c1e", Needs::Host, 2), // no question is open
     ("manes answer", Needs::Nothing, 0),
@@ -65,6 +65,7 @@ const EXAMPLES: [(&str, Needs, i32); 72] = [
     ("manes load", Needs::Host, 0),
     ("manes log", Needs::Nothing, 0),
     ("manes mcp", Needs::Nothing, 2), // the manifest offers no tools
+    ("manes witness", Needs::Nothing, 0),
     ("manes workflow", Needs::Nothing, 2), // the manifest has no workflow
     ("manes score ", Needs::Nothing, 0),
     ("manes score", Needs::Nothing, 0),
@@ -166,7 +167,8 @@ fn prepare_folder(desk: &Desk, work: &Path) -> (String, String) {
 }
 
 /// Pages whose commands run in order, in [`super::tutorial`].
-const PAGES_RUN_IN_ORDER: [&str; 21] = [
+const PAGES_RUN_IN_ORDER: [&str; 22] = [
+    "docs/witnesses.md",
     "docs/models.md",
     "docs/tools.md",
     "docs/documents.md",
