@@ -15,7 +15,7 @@ class Witness:
         self.name, self.key = parts[0], typed[1:]
         is_name = self.name and self.name.isprintable() and " " not in self.name
         if not is_name or len(typed) != 33 or typed[0] not in (1, 4) or self._id(typed[:1]).hex() != parts[1]:
-            raise Refused("%s is not the key of a witness" % printable(text))
+            raise Refused(f"{printable(text)} is not the key of a witness")
 
     def _id(self, algorithm):
         return sha256(self.name.encode() + b"\n" + algorithm + self.key)[:4]
@@ -32,9 +32,9 @@ class Witness:
             if signed[:4] != self._id(b"\x04"):
                 continue
             time = int.from_bytes(signed[4:12], "big")
-            message = ("cosignature/v1\ntime %d\n%s\n" % (time, text)).encode()
+            message = f"cosignature/v1\ntime {time}\n{text}\n".encode()
             if len(signed) != 76 or time == 0 or not NoCache.verify(self.key, message, signed[12:]):
-                raise Refused("a cosignature of %s is invalid" % self.name, code="witnesses")
+                raise Refused(f"a cosignature of {self.name} is invalid", code="witnesses")
             return time
         return None
 
@@ -54,9 +54,9 @@ class Evidence:
 
     def add_block(self, ledger, block):
         """Adds the block that `ledger` has just accepted."""
-        for index, (record, body) in enumerate(zip(block.envelopes, block.bodies), block.header.first):
+        for index, record in enumerate(block.envelopes, block.header.first):
             try:
-                note = _note_in(record, body)
+                note = _note_in(record, block.bodies[index - block.header.first])
                 origin, size, root = checkpoint.head_of(note)
             except Refused:
                 self.records.append((ledger.blocks - 1, index))
@@ -85,7 +85,7 @@ def judge(report, evidence, witnesses, quorum, allow_unseen):
     sightings = []
     for witness in witnesses:
         if any(witness.time_in(note) for note in evidence.other_notes):
-            raise Refused("%s has cosigned another tree: the ledger was rewritten" % witness.name, code="witnesses")
+            raise Refused(f"{witness.name} has cosigned another tree: the ledger was rewritten", code="witnesses")
         timed = [(checkpoint.head_of(note)[1], witness.time_in(note)) for note in evidence.notes]
         sightings.append([(size, time) for size, time in timed if time])
 
@@ -100,11 +100,11 @@ def judge(report, evidence, witnesses, quorum, allow_unseen):
         return summary, {"first": rest[0], "last": rest[-1]} if rest else None
 
     summary, short = seen(sightings, quorum)
-    each = [{"name": witness.name, **seen([own], 1)[0]} for witness, own in zip(witnesses, sightings)]
+    each = [{"name": witnesses[number].name, **seen([own], 1)[0]} for number, own in enumerate(sightings)]
     report["witnesses"] = {"quorum": quorum, **summary, "short": short, "unseen": seen(sightings, 1)[1], "each": each}
     is_refused = any(witness.key in evidence.refusing for witness in witnesses)
     if not short:
         report["tier"] = "cosigned"
     elif is_refused or not (allow_unseen and summary["records"]):
-        message = "too few witnesses have seen the records from %(first)d to %(last)d" % short
+        message = "too few witnesses have seen the records from {first} to {last}".format_map(short)
         report.update(Refused(message, code="witnesses").report())

@@ -5,7 +5,7 @@ use crate::cli::cmd::until;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 /// The process that has imported the library which sets this title.
 fn process_named(title: &str) -> Option<PathBuf> {
@@ -39,7 +39,7 @@ fn turns(imported: &str, pause: Duration) -> Option<Vec<(u64, Value)>> {
     let _up = project.desk.up();
     let mut spare: Option<PathBuf> = None;
     let turn = |user: &str| {
-        let before = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+        let before = manes_system::System::real().clock.now_ns() / 1_000_000;
         let mut results = project.run(&format!("--user {user}"), json!(user));
         assert_eq!(results["users"], json!([user]));
         if let Some(spare) = &spare {
@@ -49,10 +49,7 @@ fn turns(imported: &str, pause: Duration) -> Option<Vec<(u64, Value)>> {
             std::thread::sleep(pause);
             process_named(&title)
         }));
-        (
-            u64::try_from(before.as_millis()).unwrap(),
-            results["value"].take(),
-        )
+        (before, results["value"].take())
     };
     let results = ["ada", "bob", "cy"].map(turn).into();
     project.replays("--program");
