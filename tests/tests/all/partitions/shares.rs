@@ -139,7 +139,7 @@ fn each_partition_gets_its_share_once() {
 fn each_top_level_key_has_a_decision() {
     let divided_or_checked = "agent budget capability mcp model nats openapi partitions role schedule sign_in workflow workspace";
     let equal_everywhere = "chat cloudevents code documents expose flow keep_alive ledger memory notify packed people restrict results \
-                            retain retain_threads retry_for secret strict_rules unstreamed webhook";
+                            retain retain_threads retry_for secret strict_rules unstreamed webhook witness";
     let schema: Value = serde_json::from_str(&SCHEMA).unwrap();
     let keys = schema["properties"].as_object().unwrap().keys();
     let decided = [divided_or_checked, equal_everywhere].map(str::split_whitespace);
