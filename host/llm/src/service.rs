@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn the_manual_names_every_provider() {
-        let manual = include_str!("../../../docs/providers.md");
+        let manual = include_str!("../../../docs/reference/providers.md");
         for (name, ..) in PROVIDERS {
             assert!(
                 manual.contains(&format!("`{name}`")) || manual.contains(&format!("`{name}/")),

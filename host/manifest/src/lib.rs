@@ -112,7 +112,7 @@ pub struct Manifest {
     /// `MANES_LEDGER` override it. The default is `.manes/ledger` in the manifest's folder.
     #[schemars(length(min = 1), extend("examples" = ["/var/lib/manes/hello"]))]
     pub ledger: Option<PathBuf>,
-    /// The number of [partitions](partitions.md) among which a service on NATS divides its users. It is fixed when the service is
+    /// The number of [partitions](reference/partitions.md) among which a service on NATS divides its users. It is fixed when the service is
     /// created, and the default is 1. On a ledger in a folder, and in tests, the project runs undivided.
     #[schemars(range(min = 1, max = partition::PARTITIONS_MAX), extend("examples" = [4]))]
     pub partitions: Option<u32>,
@@ -220,7 +220,7 @@ pub struct Manifest {
     /// [Notifications](approvals.md#notifications) about new questions, by the name of the group in `[people.NAME]`.
     #[schemars(transform = schema::named)]
     pub notify: BTreeMap<String, NotifySection>,
-    /// Identity providers by name. The front door accepts their JWTs as chat tokens: see [signing in](sign-in.md).
+    /// Identity providers by name. The front door accepts their JWTs as chat tokens: see [signing in](reference/sign-in.md).
     #[schemars(transform = schema::named)]
     pub sign_in: BTreeMap<String, SignInSection>,
     /// [Witnesses](witnesses.md) by name: servers of other parties that cosign the checkpoints of the ledger.

@@ -47,7 +47,7 @@ const OWN_FIELDS: [&str; 12] = [
 #[serde(deny_unknown_fields)]
 pub struct ModelSection {
     /// The model as `PROVIDER/MODEL`. Providers are `openai`, `anthropic`, `gemini`, `bedrock`, `vertex`, `ollama`, `openrouter` and
-    /// [others](providers.md). `script:FILE` answers from a file, and `script` is the built-in script.
+    /// [others](reference/providers.md). `script:FILE` answers from a file, and `script` is the built-in script.
     #[schemars(length(min = 1), extend("examples" = ["anthropic/claude-sonnet-5-5"]))]
     pub uses: String,
     /// Address of the server, if it is not the usual one of the provider. Use `openai/MODEL` for servers that are
@@ -60,7 +60,7 @@ pub struct ModelSection {
     #[serde(default)]
     #[schemars(extend("examples" = ["secret:anthropic"]))]
     pub key: Option<SecretReference>,
-    /// Uses the [usual credentials of a cloud](clouds.md) instead of an API key. With `"google"`, `key` can name a secret that
+    /// Uses the [usual credentials of a cloud](reference/clouds.md) instead of an API key. With `"google"`, `key` can name a secret that
     /// contains the key file of a service account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("examples" = ["aws"]))]

@@ -61,7 +61,7 @@ pub struct McpSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = CONCURRENCY_MAX), extend("default" = MCP_CONCURRENCY_DEFAULT))]
     pub concurrency: Option<u32>,
-    /// Lets the server [ask people](mcp-questions.md): `true` for the user of the flow, or the name of a `[people.NAME]`.
+    /// Lets the server [ask people](reference/mcp-questions.md): `true` for the user of the flow, or the name of a `[people.NAME]`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("examples" = [true, "finance"]))]
     pub ask: Option<McpAsk>,
@@ -98,7 +98,7 @@ pub struct McpSection {
     /// The OAuth scopes for that login. Without them, the server chooses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scopes: Vec<String>,
-    /// Runs the server [in the sandbox](sandboxed-servers.md): its file in TypeScript or JavaScript, or `npm:` and an installed package.
+    /// Runs the server [in the sandbox](reference/sandboxed-servers.md): its file in TypeScript or JavaScript, or `npm:` and an installed package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("examples" = ["npm:@modelcontextprotocol/server-memory"]))]
     pub source: Option<PathBuf>,

@@ -56,7 +56,7 @@ def _wait() -> None:
         time.sleep(_PAUSE)
     for name in work:
         activation.warn_once(
-            f"{name} is cut off, because the event has ended; wait for it, or use a schedule (docs/operation.md)"
+            f"{name} is cut off, because the event has ended; wait for it, or use a schedule (docs/schedules.md)"
         )
 
 

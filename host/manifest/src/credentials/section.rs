@@ -26,7 +26,7 @@ pub struct SecretSection {
     #[serde(default)]
     #[schemars(extend("examples" = [["pass", "anthropic"]]))]
     pub command: Vec<String>,
-    /// True if [each user has their own credential](acting-as-user.md), which comes from `command` or `url`.
+    /// True if [each user has their own credential](reference/acting-as-user.md), which comes from `command` or `url`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub per_user: bool,
     /// An address of your application that answers with the credential of a user.

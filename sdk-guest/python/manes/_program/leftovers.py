@@ -70,7 +70,7 @@ async def _wait(untouched: "dict[asyncio.Task[Any], list[FrameType]]") -> "dict[
             for task in left:
                 activation.warn_once(
                     f"a task{_tasks[task]} is cut off, because the event has ended; "
-                    "await it before the answer, or use a schedule (docs/operation.md)"
+                    "await it before the answer, or use a schedule (docs/schedules.md)"
                 )
             break
         step = min(max(waited / 2, _STEPS_S[0]), _STEPS_S[1])

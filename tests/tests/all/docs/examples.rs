@@ -185,7 +185,7 @@ const PAGES_RUN_IN_ORDER: [&str; 22] = [
     "examples/notes/README.md",
     "examples/desk/README.md",
     "examples/polyglot/README.md",
-    "docs/tutorial.md",
+    "docs/assistant.md",
     "examples/hello/README.md",
     "tests/pages/local.md",
     "tests/pages/host.md",

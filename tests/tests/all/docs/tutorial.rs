@@ -230,7 +230,7 @@ fn run_page_on(page: &'static str, desk: &Desk) {
 
 #[test]
 fn the_tutorial_does_what_it_says() {
-    run_page_with_languages("docs/tutorial.md", &Desk::new(""));
+    run_page_with_languages("docs/assistant.md", &Desk::new(""));
 }
 
 #[test]

@@ -34,7 +34,7 @@ curl --unix-socket "${MANES_HOME:-$HOME/.local/share/manes}"/control/*.sock http
   has [its own limits](front-door.md#limits).
 - If a client disconnects, the host still finishes the work of the request. The front door allows five seconds for that. A flow
   that has begun goes on in any case.
-- In a service with [partitions](partitions.md), a list covers all that answer, and its header `Manes-Missing-Partitions` names the others,
+- In a service with [partitions](reference/partitions.md), a list covers all that answer, and its header `Manes-Missing-Partitions` names the others,
   as in `1, 3`. A request with the header `Manes-Partition: 1` gets the list of that partition alone. The routes for records, checkpoints,
   keys, compaction, baselines and comparisons need this header. An answer about one flow names its partition in the same way.
 

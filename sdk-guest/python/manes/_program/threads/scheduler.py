@@ -103,7 +103,7 @@ def finish() -> None:
         if code and code.co_filename in activation.own_files:
             activation.warn_once(
                 f"the timer for {code.co_name} never fires, because the event has ended; "
-                "use a schedule (docs/operation.md) or join the timer"
+                "use a schedule (docs/schedules.md) or join the timer"
             )
 
 
