@@ -89,7 +89,7 @@ partitions: dev
 # Write the packages of a release into target/packages: `./justw dist`, or `./justw dist x86_64 macos`.
 [positional-arguments]
 dist *ARGS:
-    python3 host/cli/packages/build.py "$@"
+    python3 host/tools/cli/packages/build.py "$@"
 
 # This needs root on Debian, with mmdebstrap, systemd-container, podman and runc. arm64 also needs a static QEMU 10.
 # QEMU 7 runs out of memory, because it keeps data for each page of the address space that a host reserves.
@@ -117,7 +117,7 @@ components: setup
         cargo build --release --locked --target {{wasm}} --target-dir target/portable \
         --package workflow --package role --package driver --package http-client --package blobstore --features workflow/exact-numbers,role/exact-numbers && \
         cargo build --release --locked --target {{wasm}} --target-dir target/portable --package wasi3-adapter --package wasi3-front
-    host/build/store-components.sh guests/target/portable/{{wasm}}/release
+    host/tools/build/store-components.sh guests/target/portable/{{wasm}}/release
 
 # Build the agents and capabilities as components.
 guests: setup
@@ -144,7 +144,7 @@ test-guests:
 
 # Run the unit tests of the interpreters for the code of models.
 test-interpreters:
-    cd host/build/interpreters && PYTHONPATH=../../../sdk-guest/python python3 -B -m unittest --quiet && node --test
+    cd host/tools/build/interpreters && PYTHONPATH=../../../../sdk-guest/python python3 -B -m unittest --quiet && node --test
 
 # This needs micromamba. The short tests run the same tests on the machine's Python.
 # Run the unit tests of the Python SDK on the sandbox's version of Python.

@@ -82,7 +82,7 @@ impl Random {
 fn world() -> Result<(Resolve, WorldId)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let mut resolve = Resolve::default();
-    resolve.push_dir(root.join("host/engine/wit"))?;
+    resolve.push_dir(root.join("host/core/engine/wit"))?;
     resolve.push_file(root.join("wit/agent.wit"))?;
     let package = resolve.push_str("stranger.wit", WORLD)?;
     let world = resolve.select_world(&[package], None)?;

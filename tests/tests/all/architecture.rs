@@ -62,7 +62,7 @@ fn modules_do_not_use_each_other_in_a_circle() {
 #[test]
 fn the_modules_in_a_group_of_the_engine_form_no_circle_either() {
     for group in ["content", "recorded", "sandbox", "scheduling", "shared"] {
-        let sources = repository().join("host/engine/src").join(group);
+        let sources = repository().join("host/core/engine/src").join(group);
         let circular = circular_uses(uses(&sources, &format!("crate::{group}::")));
         assert!(circular.is_empty(), "{group}: {circular:?}");
     }

@@ -12,7 +12,7 @@ mod call_path;
 mod capabilities;
 mod cli;
 mod comparisons;
-#[path = "../../../host/ledger/src/conformance.rs"]
+#[path = "../../../host/core/ledger/src/conformance.rs"]
 mod conformance;
 mod conversations;
 mod csv;

@@ -12,7 +12,7 @@ wit_bindgen::generate!({
         "../../../wit/memory",
         "../../../wit/schedule",
         "../../../wit/program",
-        "../../../host/native/process.wit",
+        "../../../host/core/engine/process.wit",
     ],
     inline: "
         package manes:driver;

@@ -4,7 +4,7 @@
 #[allow(missing_docs, clippy::all, reason = "generated code")]
 mod bindings {
     wit_bindgen::generate!({
-        path: ["../../../host/engine/wit", "../wit"],
+        path: ["../../../host/core/engine/wit", "../wit"],
         world: "manes:wasi3/front",
         generate_all,
     });

@@ -1,4 +1,4 @@
-// Converts the result of a tool by the rules of `host/mcp/src/result.rs`. A component cannot return pictures.
+// Converts the result of a tool by the rules of `host/capabilities/mcp/src/result.rs`. A component cannot return pictures.
 
 /** A longer text in Base64 is binary data, and no word or token. */
 const TOKEN_CHARS_MAX = 8192;

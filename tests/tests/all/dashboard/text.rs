@@ -79,7 +79,7 @@ fn hostile_text_stays_text() {
 /// Lit has ways to write HTML and style attributes. The pages must not use them.
 #[test]
 fn the_pages_have_no_way_to_interpret_text() {
-    let pages = repository().join("host/server/pages");
+    let pages = repository().join("host/service/server/pages");
     let files = std::fs::read_dir(pages).expect("the pages");
     let files: Vec<PathBuf> = files.map(|file| file.expect("a file").path()).collect();
     let scripts: Vec<&PathBuf> = files

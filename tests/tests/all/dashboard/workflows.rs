@@ -205,7 +205,7 @@ fn only_the_step_that_has_failed_is_blamed() {
 
 #[test]
 fn a_proof_is_drawn_as_a_step_of_its_own() {
-    let pattern = repository().join("host/build/templates/patterns/proof");
+    let pattern = repository().join("host/tools/build/templates/patterns/proof");
     let manifest = std::fs::read_to_string(pattern.join("manes.toml.in")).expect("a manifest");
     let desk = Desk::new(&manifest);
     std::fs::copy(

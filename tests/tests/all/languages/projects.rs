@@ -331,7 +331,7 @@ fn sdk_zig() {
 /// components and of all their sources, and the test compares these hashes.
 #[test]
 fn the_components_in_manes_are_built_from_their_sources() {
-    let listed = repository().join("host/build/components.sha256");
+    let listed = repository().join("host/tools/build/components.sha256");
     let listed = std::fs::read_to_string(listed).expect("the hashes");
     let files: BTreeMap<&str, &str> = listed
         .lines()
@@ -344,7 +344,7 @@ fn the_components_in_manes_are_built_from_their_sources() {
         ("role", "agents"),
     ] {
         let source = format!("guests/{kind}/{name}/src/lib.rs");
-        for file in [format!("host/build/{name}.wasm"), source] {
+        for file in [format!("host/tools/build/{name}.wasm"), source] {
             assert!(files.contains_key(file.as_str()), "{file} has no hash");
         }
     }

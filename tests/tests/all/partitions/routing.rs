@@ -14,7 +14,7 @@ fn each_route_has_a_decision_about_partitions() {
     {
         assert!(
             is_decided(method, path),
-            "add {method} {path} to host/partitions/src/reach.rs"
+            "add {method} {path} to host/service/partitions/src/reach.rs"
         );
     }
     assert!(!is_decided("GET", "/v1/invoices"));

@@ -133,7 +133,7 @@ fn each_partition_gets_its_share_once() {
     assert!(error.contains("1 | partitions = 3"), "{error}");
 }
 
-/// A new key belongs into one of these lists. If it limits or stores something for all users, `host/manifest/src/partition.rs` has to
+/// A new key belongs into one of these lists. If it limits or stores something for all users, `host/core/manifest/src/partition.rs` has to
 /// divide or refuse it.
 #[test]
 fn each_top_level_key_has_a_decision() {
