@@ -105,6 +105,40 @@ test('async functions and generators continue in the same jobs', () =>
     }
   }));
 
+test('`yield*` reads the steps of another iterator in the same jobs', () =>
+  compare(async (pick, note) => {
+    const step = () => ({
+      get done() {
+        note('done');
+        return pick(false, false, true);
+      },
+      get value() {
+        note('value');
+        if (pick(false, false, true)) throw 'unreadable';
+        return 1;
+      },
+    });
+    const next = () => pick(step(), step(), Promise.resolve(step()), 'no object');
+    async function* items() {
+      try {
+        note(yield* { [Symbol.asyncIterator]: () => ({ next, return: next }) });
+      } catch (error) {
+        yield typeof error;
+      }
+    }
+    const generator = items();
+    for (let left = 4; left > 0; left -= 1) await generator[pick('next', 'next', 'return')]().then(note, note);
+  }));
+
+test('an async function rejects for a failing parameter, and returns a promise of the global class', async () => {
+  const play = await player(async (_pick, note) => {
+    await (async ({ missing }) => missing)().catch(({ name }) => note(name));
+    globalThis.Promise = class extends Promise {};
+    return (async () => {})() instanceof Promise;
+  }, true);
+  assert.match(String(await play(1)), /"TypeError",\d+ true$/);
+});
+
 test('streams deliver, fail and end in the same jobs', () =>
   compare(async (pick, note) => {
     const strategy = () => pick(undefined, { highWaterMark: 1 }, { highWaterMark: 9, size: () => 2 });

@@ -368,6 +368,62 @@ test('a model belongs to the provider at the address of its client', () => {
   assert.ok(survey('LLM_URL=https://gateway.test/v1').has_own_address);
 });
 
+/** Returns the survey of a script. */
+const surveyOf = (code, files = {}) => look({ 'a.js': code, ...files }, 'survey', 'a.js', '__main__');
+const GROQ = `'https://api.groq.com/openai/v1'`;
+
+test('a setting or a call of a client names a model, and those with a provider come first', () => {
+  const code = `import { google } from '@ai-sdk/google'; import { togetherai } from '@ai-sdk/togetherai';
+    import { ChatMistralAI } from '@langchain/mistralai'; import { openrouter } from '@openrouter/ai-sdk-provider';
+    import 'ai'; log('other-1');
+    const MODEL_ID = 'a-1'; const model = 'word'; this.modelName = 'a-2';
+    google('b'); togetherai.chat('b'); togetherai.chat('c'); openrouter('openrouter/auto');
+    const chat = new ChatMistralAI({ modelName: 'd' }); chat.invoke('hello');
+    google('a whole sentence'); google('whisper'); google('gemini:e');`;
+  const called = ['gemini:b', 'together:c', 'openrouter/auto', 'gemini:e', 'mistral:d'];
+  assert.deepEqual(surveyOf(code).texts, [...called, 'a-1', 'a-2', 'other-1']);
+});
+
+test('an address counts more than the package of a client', () => {
+  const code = `import { createOpenAI } from '@ai-sdk/openai'; import { ChatOpenAI } from '@langchain/openai';
+    createOpenAI({ baseURL: ${GROQ} })('a');
+    new ChatOpenAI({ model: 'b', configuration: { baseURL: 'https://api.x.ai/v1' } });
+    connect({ model: 'c-1', basePath: 'https://api.deepseek.com' });`;
+  const { texts, has_own_address: isOwn } = surveyOf(code);
+  assert.deepEqual([texts, isOwn], [['groq:a', 'xai:b', 'deepseek:c-1'], true]);
+});
+
+test('a bare model gets the only provider, unless its name suffices', () => {
+  for (const [code, expected] of [
+    [`import 'groq-sdk'`, 'groq:m-1'],
+    [`fetch(${GROQ})`, 'groq:m-1'],
+    [`import 'groq-sdk'; import 'ollama'`, 'm-1'],
+    [`import 'groq-sdk'; import 'openai'`, 'm-1'],
+    [`import 'groq-sdk'; import 'ai'`, 'm-1'],
+    [`import '@anthropic-ai/sdk'`, 'm-1'],
+    [`import 'openai'; client.baseURL = 'https://api.openai.com/v1'`, 'openai:m-1'],
+  ])
+    assert.deepEqual(surveyOf(`${code}; const model = 'm-1';`).texts, [expected], code);
+});
+
+test('a variable comes from .env, then from its default, then from .env.example', () => {
+  const code = `const aModel = env.MODEL_A ?? 'a-2', bModel = env.MODEL_B ?? 'b-2', cModel = env.MODEL_C;`;
+  const files = { '.env': 'export MODEL_A="a-1"', '.env.example': 'MODEL_A=a-3\nMODEL_B=b-3\nMODEL_C=c-3' };
+  assert.deepEqual(surveyOf(code, files).texts, ['a-1', 'b-2', 'c-3', 'a-2']);
+});
+
+test('only the addresses and keys of model clients count', () => {
+  const code = `import OpenAI from 'openai'; import axios from 'axios'; import './shop.js';
+    axios.create({ baseURL: 'https://shop.test', apiKey: process.env.SHOP_KEY });
+    const client = new OpenAI({ apiKey: process.env.ONE ?? process.env.TWO });
+    const { baseURL } = client; log(client.baseURL);`;
+  const survey = (more) => surveyOf(code + more, { 'shop.js': `connect({ baseURL: 'https://shop.test' });` });
+  const { has_own_address: isOwn, key_variables: keys } = survey('');
+  assert.deepEqual([isOwn, keys], [false, ['ONE', 'TWO']]);
+  assert.ok(survey(`client.baseURL = 'https://gateway.test';`).has_own_address);
+  assert.ok(survey('new AzureOpenAI();').has_own_address);
+});
+
 test('a guessed field is a step for the user, and such a webhook is no likely entry', () => {
   const code = `import express from 'express'; const app = express();
     app.post('/sms', (req, res) => answer(req.body.From));
