@@ -11,7 +11,8 @@ use crate::interface::InterfaceFunction;
 use crate::journal::scope::CallScope;
 use crate::journal::{CallEnd, CallRecord};
 use crate::provider::{ProviderSet, WASI};
-use crate::shared::arbiter::OnceStep;
+use crate::scheduling::gate::{Gate, GatePass};
+use crate::shared::arbiter::{OnceClaim, OnceStep};
 use crate::shared::spending::Reservation;
 use manes_format::ids::Digest;
 use manes_format::value::{Handle, Value};
@@ -28,6 +29,44 @@ pub(super) enum Begun<'a> {
     /// It has this outcome, without a provider.
     Answered(Option<Value>),
     Ready(Box<ReadyCall<'a>>),
+}
+
+/// Why a call does not reach its provider.
+enum Halt {
+    /// It has this outcome, which is recorded.
+    Answered(Option<Value>),
+    /// The refusal is not recorded yet.
+    Refused(Refusal),
+    Aborted(AbortReason),
+}
+
+impl From<Refusal> for Halt {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<AbortReason> for Halt {
+    fn from(reason: AbortReason) -> Self {
+        Self::Aborted(reason)
+    }
+}
+
+/// What is known about a call before its checks.
+#[derive(Clone, Copy)]
+struct Asked<'f, 'a> {
+    function: &'f InterfaceFunction,
+    classification: &'a Classification,
+    decision: &'f Decision,
+    key: Option<Digest>,
+}
+
+/// What a call holds when it has passed all checks.
+struct Admission {
+    approval: Option<CallApproval>,
+    reservation: Reservation,
+    pass: Option<GatePass>,
+    claim: Option<OnceClaim>,
 }
 
 impl CallPath {
@@ -54,95 +93,144 @@ impl CallPath {
                 .answer_as_before(function, call, &result)
                 .map(Begun::Answered);
         }
-        self.check_follows(&call, classification, key, &args)?;
-        if is_write(classification) {
-            call.key = key;
+        let asked = Asked {
+            function,
+            classification,
+            decision,
+            key,
+        };
+        match self.check(asked, &mut call, &mut args).await {
+            Ok(admission) => self
+                .announce(asked, call, admission, args)
+                .map(Begun::Ready),
+            Err(Halt::Answered(outcome)) => Ok(Begun::Answered(outcome)),
+            Err(Halt::Refused(refusal)) => {
+                self.refuse(function, call, refusal).map(Begun::Answered)
+            }
+            Err(Halt::Aborted(reason)) => Err(reason),
+        }
+    }
+
+    /// The checks of a granted call, in their order. People may change its arguments.
+    async fn check(
+        &mut self,
+        asked: Asked<'_, '_>,
+        call: &mut CallRecord<'_>,
+        args: &mut Vec<Value>,
+    ) -> Result<Admission, Halt> {
+        self.follow_earlier_attempts(asked, call, args)?;
+        self.await_open_calls(asked).await?;
+        if !self.journal.is_replaying() {
+            self.check_loop(call, asked.classification)?;
+            self.check_own_memory(call, &asked.classification.facts)?;
+        }
+        self.await_native_program(asked).await?;
+        let approval = self.consult_people(asked, call, args).await?;
+        self.take_shared(asked, call, args, approval).await
+    }
+
+    /// Keeps the attempt on the way that has led to an effect, and answers a write that an earlier attempt has made.
+    fn follow_earlier_attempts(
+        &mut self,
+        asked: Asked<'_, '_>,
+        call: &mut CallRecord<'_>,
+        args: &[Value],
+    ) -> Result<(), Halt> {
+        self.check_follows(call, asked.classification, asked.key, args)?;
+        if is_write(asked.classification) {
+            call.key = asked.key;
             // If `call.earlier` is set, the decision to repeat the call was already made.
             if call.earlier.is_none()
                 && let Some(outcome) =
-                    self.reuse_earlier_write(function, &mut call, classification, &args)?
+                    self.reuse_earlier_write(asked.function, call, asked.classification, args)?
             {
-                return Ok(Begun::Answered(outcome));
+                return Err(Halt::Answered(outcome));
             }
         }
+        Ok(())
+    }
+
+    /// Waits for the started calls that must come before this one.
+    async fn await_open_calls(&mut self, asked: Asked<'_, '_>) -> Result<(), AbortReason> {
         if !self.open.is_idle() {
             // An attempt that waits for tasks continues from its records, so they must have the results of all calls.
-            let parks = function.id.name == "wait" && function.id.unversioned() == TASKS;
-            boxed(|| self.await_calls(|_, earlier| parks || earlier.comes_before(classification)))
-                .await?;
+            let parks =
+                asked.function.id.name == "wait" && asked.function.id.unversioned() == TASKS;
+            boxed(|| {
+                self.await_calls(|_, earlier| parks || earlier.comes_before(asked.classification))
+            })
+            .await?;
         }
-        if !self.journal.is_replaying()
-            && let Err(refusal) = self
-                .check_loop(&call, classification)
-                .and_then(|()| self.check_own_memory(&call, &classification.facts))
-        {
-            return self.refuse(function, call, refusal).map(Begun::Answered);
+        Ok(())
+    }
+
+    /// Waits until the process of a native program has caught up with the records.
+    async fn await_native_program(&mut self, asked: Asked<'_, '_>) -> Result<(), Refusal> {
+        if self.program.is_none() {
+            return Ok(());
         }
-        if self.program.is_some()
-            && let Err(behind) =
-                boxed(|| self.await_program(&function.id, (classification, decision))).await
-        {
-            return self
-                .refuse(function, call, Refusal::End(behind))
-                .map(Begun::Answered);
-        }
+        let decided = (asked.classification, asked.decision);
+        boxed(|| self.await_program(&asked.function.id, decided))
+            .await
+            .map_err(Refusal::End)
+    }
+
+    /// Applies newer rules, gets the approval that a rule demands, and waits for the answers to the tool's own questions.
+    async fn consult_people(
+        &mut self,
+        asked: Asked<'_, '_>,
+        call: &CallRecord<'_>,
+        args: &mut Vec<Value>,
+    ) -> Result<Option<CallApproval>, Refusal> {
+        let Asked {
+            function,
+            classification,
+            decision,
+            key,
+        } = asked;
         let mut approval = None;
         if decision.approvers().is_some() || self.is_restrictable(classification) {
-            let decided = (classification, decision);
-            match boxed(|| self.permit(function, &call, decided, key, &mut args)).await {
-                Ok(given) => approval = given,
-                Err(refusal) => return self.refuse(function, call, refusal).map(Begun::Answered),
-            }
+            approval = boxed(|| self.permit(function, call, (classification, decision), key, args))
+                .await?;
         }
-        if let Some(key) = key.filter(|_| self.journal.subject().kept.has_inquiries())
-            && let Err(refusal) = boxed(|| self.inquire(function, &call, key, &args)).await
-        {
-            return self.refuse(function, call, refusal).map(Begun::Answered);
+        if let Some(key) = key.filter(|_| self.journal.subject().kept.has_inquiries()) {
+            boxed(|| self.inquire(function, call, key, args)).await?;
         }
-        let target = classification
-            .facts
-            .target()
-            .filter(|_| !self.journal.is_replaying());
+        Ok(approval)
+    }
+
+    /// Takes what attempts share: the budgets, a turn at the model or server, and last the values that a rule allows only once.
+    async fn take_shared(
+        &mut self,
+        asked: Asked<'_, '_>,
+        call: &mut CallRecord<'_>,
+        args: &[Value],
+        approval: Option<CallApproval>,
+    ) -> Result<Admission, Halt> {
+        let is_approved = approval.is_some();
         // An own tool takes over the place of a call that the guest has left paused.
-        let has_place = self.is_own_tool(&args) && self.journal.subject().shared.slot.holds_place();
+        let has_place = self.is_own_tool(args) && self.journal.subject().shared.slot.holds_place();
         let gate = self
             .providers
-            .gate(&call.provider, &args)
+            .gate(&call.provider, args)
             .filter(|_| !has_place);
-        let (mut reservation, pass, claim) = loop {
-            let admitted = match (target, gate.clone()) {
-                (None, None) if self.helping_model(&call).is_none() => {
-                    Ok((Reservation::default(), None))
-                }
-                (target, gate) => boxed(|| self.admit(&mut call, target, gate, &args)).await,
-            };
-            let (reservation, pass) = match admitted {
-                Ok(admitted) => admitted,
-                Err(refusal) => {
-                    let refused = (&call, &classification.facts, &args[..]);
-                    let refusal =
-                        boxed(|| self.keep_approval(refused, approval.is_some(), refusal)).await;
-                    return self.refuse(function, call, refusal).map(Begun::Answered);
-                }
-            };
-            if is_write(classification) && !self.journal.is_replaying() {
+        loop {
+            let (reservation, pass) = self
+                .take_budgets_and_turn(asked, call, args, gate.clone(), is_approved)
+                .await?;
+            if is_write(asked.classification) && !self.journal.is_replaying() {
                 let checked = self.providers.check().await;
                 checked.map_err(|failure| blame(failure, &call.provider))?;
             }
-            if key.is_none()
-                || !matches!(
-                    classification.facts,
-                    CallFacts::Tool { .. } | CallFacts::Capability { .. } | CallFacts::Http { .. }
-                )
-            {
-                break (reservation, pass, None);
-            }
-            // A person may have changed the arguments, and newer rules may need more of them.
-            let approved = (approval.is_some() || self.newer_grants.is_some())
-                .then(|| self.classify(function, &args));
-            let facts = &approved.as_ref().unwrap_or(classification).facts;
-            let again = match boxed(|| self.once(OnceStep::Take, facts, key)).await {
-                Ok(Stepped::Done(claim)) => break (reservation, pass, claim),
+            let again = match self.take_once(asked, args, is_approved).await {
+                Ok(Stepped::Done(claim)) => {
+                    return Ok(Admission {
+                        approval,
+                        reservation,
+                        pass,
+                        claim,
+                    });
+                }
                 Ok(Stepped::Away(claim, why)) => {
                     // Calls without such a rule need the budget and the place meanwhile.
                     drop((reservation, pass));
@@ -151,10 +239,71 @@ impl CallPath {
                 Err(refusal) => Err(refusal),
             };
             call.charge = None;
-            if let Err(refusal) = again {
-                return self.refuse(function, call, refusal).map(Begun::Answered);
+            again?;
+        }
+    }
+
+    async fn take_budgets_and_turn(
+        &mut self,
+        asked: Asked<'_, '_>,
+        call: &mut CallRecord<'_>,
+        args: &[Value],
+        gate: Option<Gate>,
+        is_approved: bool,
+    ) -> Result<(Reservation, Option<GatePass>), Refusal> {
+        let facts = &asked.classification.facts;
+        let target = facts.target().filter(|_| !self.journal.is_replaying());
+        if target.is_none() && gate.is_none() && self.helping_model(call).is_none() {
+            return Ok((Reservation::default(), None));
+        }
+        match boxed(|| self.admit(call, target, gate, args)).await {
+            Ok(admitted) => Ok(admitted),
+            Err(refusal) => {
+                Err(boxed(|| self.keep_approval((call, facts, args), is_approved, refusal)).await)
             }
-        };
+        }
+    }
+
+    async fn take_once(
+        &mut self,
+        asked: Asked<'_, '_>,
+        args: &[Value],
+        is_approved: bool,
+    ) -> Result<Stepped, Refusal> {
+        let has_rules = matches!(
+            asked.classification.facts,
+            CallFacts::Tool { .. } | CallFacts::Capability { .. } | CallFacts::Http { .. }
+        );
+        if asked.key.is_none() || !has_rules {
+            return Ok(Stepped::Done(None));
+        }
+        // A person may have changed the arguments, and newer rules may need more of them.
+        let approved = (is_approved || self.newer_grants.is_some())
+            .then(|| self.classify(asked.function, args));
+        let facts = &approved.as_ref().unwrap_or(asked.classification).facts;
+        boxed(|| self.once(OnceStep::Take, facts, asked.key)).await
+    }
+
+    /// Records the intent of a call that has passed all checks, if it needs one.
+    fn announce<'a>(
+        &mut self,
+        asked: Asked<'_, 'a>,
+        call: CallRecord<'a>,
+        admission: Admission,
+        args: Vec<Value>,
+    ) -> Result<Box<ReadyCall<'a>>, AbortReason> {
+        let Asked {
+            function,
+            classification,
+            key,
+            ..
+        } = asked;
+        let Admission {
+            approval,
+            mut reservation,
+            pass,
+            claim,
+        } = admission;
         // A started call always has an intent, which keeps its place among the calls.
         let intent = match is_write(classification) || call.started.is_some() {
             true => Some(self.journal.intent(&call)?),
@@ -188,7 +337,7 @@ impl CallPath {
             pieces: None,
             args,
         };
-        Ok(Begun::Ready(Box::new(ReadyCall { announced, request })))
+        Ok(Box::new(ReadyCall { announced, request }))
     }
 
     /// Checks a call against the rules that are active now, and returns its approval if it needs one.
