@@ -3,30 +3,30 @@
 //!
 //! A replay uses the same code as a live attempt, with the same call path. The journal answers the
 //! calls instead of the providers. The replay compares the function, arguments and order of every
-//! call, the decisions that follow from the deployment's grants (`judged`), the records of the
+//! call, the decisions that follow from the deployment's grants (`decisions`), the records of the
 //! emitted events, the end and its reason (`compare`), and the fuel if the engine is the same.
 
 mod capability;
 mod compare;
 mod current;
 mod decisions;
+mod plan;
 mod readings;
+mod verdict;
 
 pub use manes_api::{FuelComparison, NativeReplay, ReplayReport};
 
 use crate::activation::undoing;
 use crate::activation::unfinished;
 use crate::assembly;
-use crate::attempt_record::{AttemptRecord, root_event};
+use crate::attempt_record::AttemptRecord;
 use crate::manifest::Manifest;
-use compare::{compare, fails_instead, is_imposed, past_failure};
-use manes_api::RunResult;
+use compare::is_imposed;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::{self, AttemptResult};
 use manes_engine::content::event::Event;
 use manes_engine::deploy::{self, Deployment, DeploymentBody};
-use manes_engine::journal::{AttemptContext, CallObserver, Journal, ObservedCall, Stop};
-use manes_engine::limits::FUEL_AFTER_END;
+use manes_engine::journal::{CallObserver, Journal, ObservedCall, Stop};
 use manes_engine::provider::HostProviders;
 use manes_engine::provider::process::ProgramHost;
 use manes_engine::providers::{Incomplete, host_providers};
@@ -41,12 +41,14 @@ use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
 use manes_native::Purpose;
 use manes_own::{Agent, Machine};
-use manes_policy::cursor::{Divergence, ReplayCursor, Strictness};
+use manes_policy::cursor::{Divergence, ReplayCursor};
 use manes_system::System;
+use plan::{Mode, Plan};
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use thiserror::Error;
+use verdict::Run;
 
 /// Errors that prevent a replay.
 #[derive(Debug, Error)]
@@ -234,6 +236,17 @@ impl Replayer {
         records: &impl Records,
         recorded: &AttemptRecord,
     ) -> Result<(ReplayReport, Vec<ObservedCall>), ReplayError> {
+        let (plan, cursor) = self.prepare(records, recorded)?;
+        let run = self.run(&plan, cursor).await;
+        verdict::judge(recorded, &plan, run)
+    }
+
+    /// Decides what runs, and reads the calls that answer it.
+    fn prepare(
+        &mut self,
+        records: &impl Records,
+        recorded: &AttemptRecord,
+    ) -> Result<(Plan, ReplayCursor), ReplayError> {
         let end = recorded.end.as_ref().ok_or(ReplayError::Open)?;
         let expected = recorded.status().ok_or(ReplayError::Open)?;
         let (event, mut body) = inputs(recorded)?;
@@ -241,215 +254,91 @@ impl Replayer {
             Some(project) => project.adopt(&self.wasm, &mut body)?,
             None => self.load(records, body.component)?,
         };
-        let strictness = if self.replacement.is_some() || self.current.is_some() {
-            Strictness::WhatIf
-        } else {
-            Strictness::Exact
+        let mode = match (&self.current, &self.replacement) {
+            (Some(_), _) => Mode::Current,
+            (None, Some(_)) => Mode::Replaced,
+            (None, None) => Mode::Audit,
         };
         // A resumed attempt has used its fuel in the engine of a later deployment.
         let later = recorded.later_deployments.iter();
         let later = later.filter_map(DeploymentBody::of).map(|body| body.engine);
-        let mut engines = later.chain([body.engine]);
-        let is_same_engine = engines.all(|engine| engine == loaded.engine);
-        let comparable = strictness == Strictness::Exact && is_same_engine;
-        let envelope = &recorded.start.envelope;
+        let is_same_engine = later
+            .chain([body.engine])
+            .all(|engine| engine == loaded.engine);
         let grants = body.grants.clone();
-        let recorded_deployment = Deployment::recorded(
-            body,
-            envelope.deployment.unwrap_or_default(),
-            loaded.clone(),
-            self.providers.clone(),
-        );
-        let observer = Arc::new(CallObserver::default());
-        let recorded_fuel = end.envelope.fuel.unwrap_or_default();
-        // A project may have raised its fuel, which a replay counts by itself.
-        let imposed = is_imposed(recorded, expected)
-            && !(self.current.is_some() && expected == EndStatus::OutOfFuel);
-        let mut limits = match undoing::is_marked(&recorded.start) {
-            true => recorded_deployment.limits.for_undoing(),
-            false => recorded_deployment.limits.clone(),
-        };
-        if imposed && comparable && recorded_fuel > 0 {
-            // All recorded calls happened before this point.
-            limits.fuel = limits
-                .fuel
-                .min(recorded_fuel.saturating_add(FUEL_AFTER_END));
+        let leaf = recorded.start.envelope.deployment.unwrap_or_default();
+        let mut deployment = Deployment::recorded(body, leaf, loaded, self.providers.clone());
+        deployment.native = self
+            .native_host(&deployment)
+            .map_err(ReplayError::Program)?;
+        if undoing::is_marked(&recorded.start) {
+            deployment.limits = deployment.limits.for_undoing();
         }
         if !self.logs {
-            limits.log_kib = 0;
+            deployment.limits.log_kib = 0;
         }
-        let left_at_end = limits.fuel.saturating_sub(recorded_fuel);
-        let deployment = Deployment {
-            limits,
-            native: self
-                .native_host(&recorded_deployment)
-                .map_err(ReplayError::Program)?,
-            ..recorded_deployment
+        let mut plan = Plan {
+            subject: plan::subject(recorded, &event, &deployment),
+            event,
+            deployment,
+            grants,
+            mode,
+            until: self.until,
+            expected,
+            recorded_fuel: end.envelope.fuel.unwrap_or_default(),
+            is_same_engine,
+            // A project may have raised its fuel, which a replay counts by itself.
+            is_imposed: is_imposed(recorded, expected)
+                && !(mode == Mode::Current && expected == EndStatus::OutOfFuel),
         };
-        let subject = AttemptContext {
-            agent: deployment.name.clone(),
-            flow: event.flow,
-            event: event.key,
-            hops: event.hops,
-            audience: event.audience(),
-            activation: envelope.activation.unwrap_or_default(),
-            attempt: envelope.attempt.unwrap_or(1),
-            cause: envelope.cause.unwrap_or_default(),
-            deployment: deployment.leaf,
-            generation: envelope.generation.unwrap_or_default(),
-            root: recorded.root.as_ref().and_then(root_event),
-            section: deployment.section(),
-            ..AttemptContext::default()
-        };
+        plan.limit_fuel();
         emitted_kept(recorded)?;
-        let mut calls = recorded.stored_calls()?;
-        if self.current.is_some() {
-            calls.retain(|call| !current::reads_setting(call));
-        }
-        let recorded_calls = ReplayCursor::new(calls, strictness);
-        let cursor = if imposed {
-            recorded_calls.ended_by_host(left_at_end)
-        } else {
-            recorded_calls
-        };
+        let cursor = plan.cursor(recorded)?;
+        Ok((plan, cursor))
+    }
+
+    /// Runs the component against its recorded calls.
+    async fn run(&self, plan: &Plan, cursor: ReplayCursor) -> Run {
+        let Plan {
+            deployment,
+            event,
+            subject,
+            ..
+        } = plan;
         let attempt = u32::try_from(subject.attempt).unwrap_or(u32::MAX);
-        let journal = |cursor| Journal::replaying(subject.clone(), self.system.clone(), cursor);
+        let replaying = |cursor| Journal::replaying(subject.clone(), self.system.clone(), cursor);
         let trial =
-            async |journal| drop(run_quietly(deployment.clone(), &event, attempt, &journal).await);
-        let cursor = Box::pin(readings::fit(cursor, journal, trial)).await;
-        let stop = self.until.map(|call| Stop {
+            async |journal| drop(run_quietly(deployment.clone(), event, attempt, &journal).await);
+        let cursor = Box::pin(readings::fit(cursor, replaying, trial)).await;
+        let stop = plan.until.map(|call| Stop {
             call,
-            counts_as_recorded: self.current.is_some(),
+            counts_as_recorded: plan.mode == Mode::Current,
             asks_script: false,
         });
-        let again = (stop.is_some() || strictness == Strictness::WhatIf).then(|| cursor.clone());
-        let journal = Journal::replaying(subject.clone(), self.system.clone(), cursor)
+        let again = (stop.is_some() || plan.mode != Mode::Audit).then(|| cursor.clone());
+        let observer = Arc::new(CallObserver::default());
+        let journal = replaying(cursor)
             .with_observer(observer.clone())
             .until(stop);
         if self.logs {
             tracing::info!(target: "replay", agent = %subject.agent, "attempt {attempt} of activation {}", subject.activation.short());
         }
-        let mut run = attempt::run(
-            &deployment,
-            &event,
-            attempt,
-            &journal,
-            PriorCalls::default(),
-        )
-        .await;
-        let is_stopped = matches!(run.ended, Some(AbortReason::Stopped));
+        let mut result =
+            attempt::run(deployment, event, attempt, &journal, PriorCalls::default()).await;
         if let Some(cursor) = again
-            && let Some(stop) = last_stop(&run, stop)
+            && let Some(stop) = last_stop(&result, stop)
         {
-            let journal =
-                Journal::replaying(subject.clone(), self.system.clone(), cursor).until(Some(stop));
-            let asked = run_quietly(deployment, &event, attempt, &journal).await;
-            run.stack = asked.script_stack.unwrap_or(run.stack);
+            let journal = replaying(cursor).until(Some(stop));
+            let asked = run_quietly(deployment.clone(), event, attempt, &journal).await;
+            result.stack = asked.script_stack.unwrap_or(result.stack);
         }
-        let imposed = imposed && !(self.current.is_some() && fails_instead(expected, &run));
-        let past_failure =
-            past_failure(recorded, &run, &journal).filter(|_| strictness == Strictness::WhatIf);
-        let would_emit = run.emitted.iter().filter(|_| past_failure.is_some());
-        let would_emit = would_emit
-            .map(|event| RunResult {
-                topic: event.topic.clone(),
-                data: Some(event.content.data.to_text()),
-            })
-            .collect();
-        let asked = observer.take();
-        // The depth at which the stack overflows differs by a frame from run to run.
-        let exhausted = wasmtime::Trap::StackOverflow.to_string();
-        let is_exhausted =
-            recorded.message().contains(&exhausted) && run.message.contains(&exhausted);
-        let fuel = if comparable && !imposed && !is_exhausted && !is_stopped {
-            FuelComparison::Equal
-        } else {
-            FuelComparison::NotComparable
-        };
-        let decision = match strictness {
-            Strictness::Exact => decisions::compare(recorded, &grants, &asked, journal.calls()),
-            Strictness::WhatIf => None,
-        };
-        let difference = decision.or_else(|| {
-            compare(
-                recorded,
-                &event,
-                (expected, imposed),
-                &run,
-                &journal,
-                strictness,
-            )
-        });
-        let fuel_difference = (fuel == FuelComparison::Equal && recorded_fuel != run.fuel)
-            .then_some(Divergence::Fuel {
-                expected: recorded_fuel,
-                actual: run.fuel,
-            });
-        let program = run
-            .program
-            .map(|replayed| *replayed)
-            .transpose()
-            .map_err(|why| ReplayError::Program(why.to_string()))?;
-        let native = loaded.native().map(|_| {
-            if program.is_some() {
-                NativeReplay::Program
-            } else {
-                NativeReplay::Calls
-            }
-        });
-        let of_program = program
-            .flatten()
-            .map(|difference| Divergence::Program { difference });
-        let divergence = difference.or(fuel_difference).or(of_program);
-        let diverged = matches!(run.ended, Some(AbortReason::Diverged(_)));
-        let stopped_before = self.until.filter(|_| is_stopped);
-        let ended = match imposed {
-            _ if is_stopped || (self.current.is_some() && past_failure.is_some()) => None,
-            // The replay stopped at the end of the record. The reason is in the record.
-            true if divergence.is_none() => {
-                Some(format!("{}: {}", expected.name(), recorded.message()))
-            }
-            _ => (run.status != EndStatus::Done && !diverged)
-                .then(|| format!("{}: {}", run.status.name(), run.message)),
-        };
-        let misfits = match divergence.is_some() && past_failure.is_none() {
-            true => journal.misfits().after_divergence(),
-            false => journal.misfits(),
-        };
-        let verdict = ReplayReport {
-            ended_from_record: ended.is_some()
-                && ((imposed && divergence.is_none() && run.status != expected)
-                    || matches!(run.ended, Some(AbortReason::Recorded { .. }))),
-            ended,
-            activation: subject.activation,
-            agent: subject.agent,
-            attempt: subject.attempt,
-            component: loaded.digest,
-            calls: journal.calls(),
-            identical: divergence.is_none(),
-            fuel,
-            difference: divergence.as_ref().map(|divergence| match &loaded.tasks {
-                Some(_) if !is_same_engine => format!("{divergence}; {OTHER_SCHEDULER}"),
-                _ => divergence.to_string(),
-            }),
-            divergence,
-            used_fuel: run.fuel,
-            stopped_before,
-            backtrace: run.backtrace,
-            stack: run.stack,
-            stderr: run.stderr,
-            last_call: run.last_call.map(|call| *call),
-            capability: None,
-            shifted_clocks: misfits.shifted(past_failure.is_some() || imposed),
-            past_failure,
-            would_emit,
-            native,
-        };
-        Ok((verdict, asked))
+        Run {
+            result,
+            journal,
+            calls: observer.take(),
+        }
     }
 }
-
-const OTHER_SCHEDULER: &str = "another engine has recorded this attempt, and its scheduler may have run the tasks of WASI 0.3 in another order";
 
 /// The stop at which a second run can ask a script for its stack, if `run` has ended at a call.
 fn last_stop(run: &AttemptResult, stop: Option<Stop>) -> Option<Stop> {
