@@ -272,18 +272,24 @@ fn visible(hidden: &BTreeSet<usize>) -> impl Iterator<Item = usize> {
     (0..).filter(|index| !hidden.contains(index))
 }
 
+/// The letters of a column, such as `AB` for 27.
+fn column_name(column: usize) -> String {
+    let last = char::from(b'A' + (column % 26) as u8);
+    match (column / 26).checked_sub(1) {
+        Some(before) => format!("{}{last}", column_name(before)),
+        None => last.to_string(),
+    }
+}
+
 /// Writes [`ANCHOR`] before the first cell of a sheet's data. A real text in its place replaces it.
 pub(super) fn anchor(data: Node<'_, '_>) -> Option<Edit> {
+    let is_value = |node: Node<'_, '_>| node.has_tag_name("v") || node.has_tag_name("is");
+    if !data.descendants().any(is_value) {
+        return None;
+    }
     let hidden = Hidden::of(data.parent()?);
-    let (row, column) = visible(&hidden.rows)
-        .next()
-        .zip(visible(&hidden.columns).next())?;
-    data.descendants()
-        .find(|node| node.has_tag_name("v") || node.has_tag_name("is"))?;
-    let steps = std::iter::successors(Some(column), |rest| (rest / 26).checked_sub(1));
-    let letters = steps.fold(String::new(), |end, step| {
-        format!("{}{end}", char::from(b'A' + (step % 26) as u8))
-    });
+    let row = visible(&hidden.rows).next()?;
+    let letters = column_name(visible(&hidden.columns).next()?);
     let (space, first) = (data.tag_name().namespace()?, data.first_element_child()?);
     let anchor = format!(
         r#"<row xmlns="{space}"><c r="{letters}{}" t="str"><v>{ANCHOR}</v></c></row>"#,
@@ -305,28 +311,47 @@ pub(super) fn anchor(data: Node<'_, '_>) -> Option<Edit> {
     Some((start..start + tag.len(), anchor + tag + own))
 }
 
-/// What a text shows, if its fonts or lines matter. A run without properties uses the font of its cell.
-fn spelled(text: Node<'_, '_>, style: Style) -> Option<String> {
-    let runs = text.children().filter(|run| run.has_tag_name("r"));
-    let runs = [text].into_iter().chain(runs).filter_map(|run| {
-        let font = child(run, "rPr");
-        let is_raised = font.and_then(|font| value(font, "vertAlign")) == Some("superscript");
-        Some((
-            font.map_or(style, Style::of_font),
-            if is_raised { "^" } else { "" },
-            child(run, "t")?.text()?,
-        ))
-    });
-    let marked = runs
-        .clone()
-        .map(|(style, mark, text)| style.shown(&[mark, text].concat()));
-    runs.clone()
-        .find(|(style, _, text)| style.changes_text() || text.contains('\n'))?;
-    let lines = String::from_iter(marked).replace("~~~~", "");
+/// A part of a cell's text with one font.
+struct Run<'a> {
+    text: &'a str,
+    style: Style,
+    is_raised: bool,
+}
+
+impl<'a> Run<'a> {
+    /// The parts of a string: its plain text, and its runs. A part without a font of its own uses that of its cell.
+    fn all_of(string: Node<'a, '_>, of_cell: Style) -> Vec<Self> {
+        let runs = string.children().filter(|run| run.has_tag_name("r"));
+        let read = |run: Node<'a, '_>| {
+            let font = child(run, "rPr");
+            Some(Self {
+                text: child(run, "t")?.text()?,
+                style: font.map_or(of_cell, Style::of_font),
+                is_raised: font.and_then(|font| value(font, "vertAlign")) == Some("superscript"),
+            })
+        };
+        [string].into_iter().chain(runs).filter_map(read).collect()
+    }
+
+    fn shown(&self) -> String {
+        let mark = if self.is_raised { "^" } else { "" };
+        self.style.shown(&[mark, self.text].concat())
+    }
+}
+
+/// What a string shows, if the library would misread it. That has two causes: a font strikes the text or turns it into symbols,
+/// or numbers on separate lines would become one number.
+fn corrected(string: Node<'_, '_>, of_cell: Style) -> Option<String> {
+    let runs = Run::all_of(string, of_cell);
+    let font_matters = runs.iter().any(|run| run.style.changes_text());
+    if !font_matters && !runs.iter().any(|run| run.text.contains('\n')) {
+        return None;
+    }
+    // Struck runs that touch each other become one.
+    let lines = String::from_iter(runs.iter().map(Run::shown)).replace("~~~~", "");
     let shown = separated(&lines);
-    (runs.clone().any(|(style, ..)| style.changes_text())
-        || !shown.split_whitespace().eq(lines.split_whitespace()))
-    .then_some(shown)
+    let lines_matter = !shown.split_whitespace().eq(lines.split_whitespace());
+    (font_matters || lines_matter).then_some(shown)
 }
 
 impl Sheet {
@@ -355,7 +380,7 @@ impl Sheet {
                     .and_then(|id| strings.get(id.parse::<usize>().ok()?));
                 if let Some(text) = shared.copied().or_else(|| child(cell, "is")) {
                     self.texts
-                        .extend(spelled(text, style).map(|text| ((row, column), text)));
+                        .extend(corrected(text, style).map(|text| ((row, column), text)));
                     // Such a line also divides the corner of a table between two names.
                     if style.has_diagonal {
                         doubts.add(DIAGONAL, self.name.clone());
