@@ -2,7 +2,8 @@
 
 use crate::types::{Attachment, FileContent, Message, Request, UserFile};
 use manes_engine::content::attached::is_text_type;
-use manes_engine::content::pictures::{Picture, Pictures, SAVES_ATTACHMENT, references};
+use manes_engine::content::pictures::{Picture, Pictures, references};
+use manes_policy::marks::SAVES_ATTACHMENT;
 use std::collections::HashSet;
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use manes_engine::content::inquiry::ToolQuestion;
 use manes_engine::recorded::prior_writes::GivenAnswer;
 use manes_format::record::AnswerStatus;
 use manes_manifest::McpSection;
-use manes_policy::grants::DECLINED;
+use manes_policy::marks::DECLINED;
 use reqwest::Url;
 use serde_json::{Value as Json, json};
 

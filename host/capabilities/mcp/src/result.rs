@@ -2,6 +2,7 @@
 
 use manes_engine::content::json_text::{protected, restored};
 use manes_engine::content::pictures::Picture;
+use manes_policy::marks;
 use rmcp::model::{CallToolResult, ContentBlock, ResourceContents};
 use serde_json::Value as Json;
 
@@ -91,10 +92,7 @@ impl ToolResult {
         let size = others.map(|picture| picture.data.len()).sum::<usize>() + data.len();
         let Some((media_type, _)) = kind.filter(|_| size <= PICTURES_BYTES_MAX && is_base64(data))
         else {
-            return format!(
-                "({} bytes of {label} are left out)",
-                data.trim_end_matches('=').len() * 3 / 4
-            );
+            return marks::left_out(data.trim_end_matches('=').len() * 3 / 4, label);
         };
         let picture = Picture::new(media_type, data);
         let reference = picture.reference();

@@ -16,6 +16,7 @@ use manes_engine::providers::tool_source::ToolOutput;
 use manes_engine::scheduling::gate::GatePass;
 use manes_manifest::OpenApiSection;
 use manes_manifest::{Manifest, SecretValue, UserCredentials, UserValues};
+use manes_policy::marks;
 use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use reqwest::{Request, Response, StatusCode, Url};
 use serde_json::Value as Json;
@@ -242,9 +243,7 @@ impl Client {
                 .await
             {
                 Ok(text) if text.is_empty() => format!("HTTP {status}"),
-                Err(_) if call.key.is_some() => {
-                    format!("HTTP {status}; the rest of the answer was lost")
-                }
+                Err(_) if call.key.is_some() => marks::BROKE_OFF.around(status),
                 read => read?,
             };
             return Ok(self.answers.output(text, headers, call.is_for_model));
@@ -294,7 +293,7 @@ impl Client {
         let kind = kind.unwrap_or("unknown");
         let decoded = charset::decode(&bytes, kind, bytes.len() > bytes_max);
         let is_text = decoded.is_some();
-        let text = decoded.unwrap_or_else(|| format!("(binary data of the type {kind})"));
+        let text = decoded.unwrap_or_else(|| marks::BINARY.around(kind));
         let mut text = secrets
             .iter()
             .fold(text, |text, secret| secret.removed_from(&text));
@@ -303,7 +302,8 @@ impl Client {
             text.truncate(
                 text.floor_char_boundary(bytes_max.min(text.len().saturating_sub(margin))),
             );
-            text += "\n(the answer is cut off here, because it is too large; ask for less)";
+            text += "\n";
+            text += &marks::CUT_OFF.around(", because it is too large; ask for less");
         }
         Ok(text)
     }

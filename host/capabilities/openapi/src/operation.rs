@@ -8,7 +8,7 @@ use crate::spec::{Entry, Spec, fields, is_required, plain, text};
 use crate::swagger;
 pub(crate) use credential::Credential;
 use credential::has_header;
-use manes_engine::content::tool_schema::UNCHECKED;
+use manes_policy::marks::UNCHECKED;
 pub(crate) use parameter::{Parameter, Place, Style};
 use reqwest::{Method, Url};
 use serde_json::{Map, Value as Json, json};

@@ -3,9 +3,10 @@
 use crate::wire::Action;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use manes_engine::content::pictures::{Pictures, SAVES_ATTACHMENT};
+use manes_engine::content::pictures::Pictures;
 use manes_engine::providers::tool_source::Tool;
 use manes_manifest::WorkspaceSection;
+use manes_policy::marks::SAVES_ATTACHMENT;
 use serde_json::{Value as Json, json};
 
 /// The tools that change nothing.

@@ -4,6 +4,7 @@ use crate::limits::{COPIED_ARGUMENT_BYTES_MAX, LimitKey};
 use manes_format::ids::Digest;
 use manes_format::record::EndStatus;
 use manes_policy::cursor::Divergence;
+use manes_policy::marks::{self, BEFORE_LAST_WORDS};
 use thiserror::Error;
 
 /// Why a guest was stopped. The reason travels through wasmtime as an error, and the attempt
@@ -32,7 +33,7 @@ pub enum AbortReason {
     #[error("{0}")]
     Guest(String),
     /// A capability failed. The agent is not to blame.
-    #[error("capability {provider} failed: {message}")]
+    #[error("{}", marks::capability_failure(provider, message))]
     Provider {
         /// The name of the capability.
         provider: String,
@@ -201,21 +202,15 @@ pub fn trap_text(error: &wasmtime::Error) -> String {
         .map_or_else(|| error.root_cause().to_string(), ToString::to_string)
 }
 
-/// Stands between the trap of a capability and its last words.
-pub(crate) const BEFORE_LAST_WORDS: &str = "; standard error: ";
-
 /// Why an attempt failed. After a panic, the component itself has written the reason to its standard error.
 #[must_use]
 pub fn explained(message: &str, stderr: &str) -> String {
-    let of_capability = message
-        .split_once(" failed: ")
-        .filter(|(who, _)| who.starts_with("capability "));
-    let panic = match of_capability {
+    let panic = match marks::failed_capability(message) {
         // `stderr` belongs to the agent, so it cannot explain this trap.
         Some((who, cause)) => cause
             .split_once(BEFORE_LAST_WORDS)
             .and_then(|(trap, words)| panic_text(trap, words.rsplit("panicked at ").next()?))
-            .map(|panic| format!("{who} failed: {panic}")),
+            .map(|panic| marks::capability_failure(who, &panic)),
         None => panic_text(message, stderr),
     };
     panic.unwrap_or_else(|| message.to_owned())

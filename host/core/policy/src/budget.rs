@@ -39,6 +39,18 @@ pub struct Budget {
     is_per_user: bool,
 }
 
+/// The refusal of a budget.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("{reason}")]
+pub struct Exceeded {
+    /// The budget that has no room.
+    pub budget: Budget,
+    /// True if it counts for all agents together.
+    pub is_shared: bool,
+    /// The text for the agent: the budget, and the used amount.
+    reason: String,
+}
+
 /// The quantity that a budget limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
@@ -629,13 +641,13 @@ impl Spending {
     /// Reserves `amounts`, unless a budget would then be exceeded.
     ///
     /// # Errors
-    /// Returns the reason for the agent: the budget, and the used amount.
+    /// The first budget that would be exceeded.
     pub fn reserve(
         &mut self,
         budgets: &Budgets,
         charge: &Charge,
         amounts: Amounts,
-    ) -> Result<(), String> {
+    ) -> Result<(), Exceeded> {
         self.check(None, budgets, charge, amounts)?;
         self.replace(charge, Amounts::default(), amounts);
         Ok(())
@@ -651,7 +663,7 @@ impl Spending {
         budgets: &Budgets,
         charge: &Charge,
         amounts: Amounts,
-    ) -> Result<(), String> {
+    ) -> Result<(), Exceeded> {
         let own = budgets
             .own
             .iter()
@@ -682,11 +694,16 @@ impl Spending {
                     }
                     _ => "",
                 };
-                return Err(format!(
+                let reason = format!(
                     "the budget \"{budget}\"{who} does not allow this: {} used, and this needs {}{most}",
                     budget.unit.text(used),
                     budget.unit.text(wanted)
-                ));
+                );
+                return Err(Exceeded {
+                    budget: budget.clone(),
+                    is_shared: agent.is_none(),
+                    reason,
+                });
             }
         }
         Ok(())
@@ -903,7 +920,7 @@ mod tests {
             .reserve(&budgets, &call, cost(600_000))
             .unwrap_err();
         assert_eq!(
-            refused,
+            refused.to_string(),
             "the budget \"$1.00 per flow\" does not allow this: $0.60 used, and this needs $0.60 at most; a lower \
              `max_tokens` of the model makes it less"
         );
@@ -936,6 +953,7 @@ mod tests {
             spending
                 .reserve(&budgets, &other, cost(0))
                 .unwrap_err()
+                .to_string()
                 .contains("for all agents")
         );
     }
@@ -996,6 +1014,7 @@ mod tests {
             spending
                 .reserve(&budgets, &call, cost(0))
                 .unwrap_err()
+                .to_string()
                 .contains("1 minute")
         );
     }

@@ -50,6 +50,8 @@ pub struct RecordedCall {
     pub edits: Option<Vec<u8>>,
     /// How the call ended.
     pub outcome: RecordedOutcome,
+    /// True if the call has ended only because its tool has asked people. It is made again after their answer.
+    pub has_asked: bool,
     /// The idempotency key of a write. It covers the facts of handles, which the encoded arguments
     /// do not contain.
     pub key: Option<Digest>,

@@ -16,6 +16,7 @@ pub mod grants;
 pub mod host_package;
 pub mod idempotency;
 pub mod likeness;
+pub mod marks;
 pub mod percent;
 pub mod stack;
 pub mod toml;

@@ -2,12 +2,13 @@
 
 use manes_engine::content::event::{Event, EventContent};
 use manes_engine::content::pictures::Picture;
-use manes_engine::content::turn::{self, FILES, INSTRUCTIONS, TurnMark};
+use manes_engine::content::turn::{self, FILES, TurnMark};
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::{FlowId, ThreadId};
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};
+use manes_policy::marks::INSTRUCTIONS;
 
 /// The number of the newest turns that transcripts and edits reach.
 pub const TURNS_MAX: usize = 1000;

@@ -10,7 +10,7 @@ use super::Fitting;
 use crate::files::missing;
 use crate::types::{Attachment, FileContent, Request};
 use manes_engine::content::pictures::references;
-use manes_engine::content::turn::INSTRUCTIONS;
+use manes_policy::marks::INSTRUCTIONS;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write as _;

@@ -1,6 +1,7 @@
 //! The tools that read and write a file.
 
 use crate::wire::Done;
+use manes_policy::marks;
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags};
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
@@ -134,10 +135,8 @@ fn page(text: &str, first: usize, count: usize) -> Result<String, String> {
         ),
         None => (fitting, format!("line {first} is too long for this tool")),
     };
-    Ok(format!(
-        "{shown}\n[{advice}; {} more bytes were cut]",
-        wanted.len() - shown.len()
-    ))
+    let note = marks::BYTES_CUT.around(format_args!("{advice}; {}", wanted.len() - shown.len()));
+    Ok(format!("{shown}\n{note}"))
 }
 
 pub(super) fn write(path: &Path, content: &[u8]) -> io::Result<String> {

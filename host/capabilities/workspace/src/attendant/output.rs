@@ -1,5 +1,6 @@
 //! Keeps the beginning and the end of a command's output.
 
+use manes_policy::marks;
 use std::collections::VecDeque;
 
 const PART_BYTES: usize = 8 << 10;
@@ -26,7 +27,7 @@ impl Output {
         let cut = self.bytes - (self.first.len() + self.last.len()) as u64;
         if cut > 0 {
             self.first
-                .extend(format!("\n[{cut} more bytes were cut]\n").bytes());
+                .extend(format!("\n{}\n", marks::BYTES_CUT.around(cut)).bytes());
         }
         self.first.extend(self.last);
         (String::from_utf8_lossy(&self.first).into_owned(), cut)

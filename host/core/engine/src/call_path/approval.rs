@@ -18,7 +18,8 @@ use manes_format::ids::Digest;
 use manes_format::record::AnswerStatus;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification};
-use manes_policy::grants::{Approvers, CHANGED, Decision, answer_time_s, denial_message};
+use manes_policy::grants::{Approvers, Decision, answer_time_s, denial_message};
+use manes_policy::marks::CHANGED;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 

@@ -21,7 +21,6 @@ use crate::journal::{CallRecord, Journal, JournalAnswer, RootEvent, StartedMark}
 use crate::limits::{LimitKey, Limits};
 use crate::provider::process::ProgramTurn;
 use crate::provider::{BASE, ProviderFailure, ProviderSet, WASI, is_capability};
-use crate::recorded::ends::is_inquiry;
 use crate::recorded::prior_calls::PriorCalls;
 use crate::scheduling::quota::QuotaShare;
 use manes_format::cbor::CborReader;
@@ -287,9 +286,8 @@ impl CallPath {
                 return Err(AbortReason::Interrupted(why));
             }
             Ok(JournalAnswer::Recorded(RecordedCall {
-                outcome: RecordedOutcome::Ended(why),
-                ..
-            })) if is_inquiry(&why) && call.started.is_none() && self.journal.is_recovering() => {
+                has_asked: true, ..
+            })) if call.started.is_none() && self.journal.is_recovering() => {
                 JournalAnswer::MakeAfterRecovery
             }
             answer => answer.inspect_err(|_| self.note_last_call(function, &args, None))?,

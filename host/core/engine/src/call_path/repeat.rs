@@ -11,11 +11,11 @@ use crate::journal::{CallEnd, CallRecord};
 use crate::recorded::ends::has_changed_nothing;
 use crate::recorded::prior_calls::is_effect;
 use crate::recorded::prior_writes::PriorWrite;
-use crate::recorded::writes::CONFIRMED;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification, TOOLS};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::{OnUnknown, PEOPLE};
+use manes_policy::marks::CONFIRMED;
 
 impl CallPath {
     /// Looks up whether an earlier attempt announced this write. Returns the earlier outcome if it

@@ -14,8 +14,6 @@ use std::sync::Arc;
 
 /// The note of a call that lists its pictures.
 pub const PICTURES: &str = "pictures";
-/// The description of a workspace's tool for attachments. It marks the tool in requests to models, where libraries change its name.
-pub const SAVES_ATTACHMENT: &str = "Saves a file that the user has attached into the workspace.";
 /// The beginnings of references.
 const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
 

@@ -1,7 +1,7 @@
 //! The share of a budget that one partition of a service gets. A deployment record has the shares in its usual fields, and the
 //! amounts of the manifest in a setting.
 
-use manes_policy::budget::Budgets;
+use manes_policy::budget::{Budgets, Exceeded};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -22,18 +22,18 @@ impl Undivided {
         serde_json::from_str(config.get(SETTING)?).ok()
     }
 
-    /// Where the budget that has refused a call comes from, if it is a share.
-    pub(crate) fn origin(&self, refusal: &str) -> Option<String> {
-        let (refusing, rest) = refusal.strip_prefix("the budget \"")?.split_once('"')?;
-        let written = match rest.starts_with(" for all agents") {
-            true => &self.budgets.shared,
-            false => &self.budgets.own,
+    /// Where a budget that has no room comes from, if it is a share.
+    pub(crate) fn origin(&self, exceeded: &Exceeded) -> Option<String> {
+        let written = if exceeded.is_shared {
+            &self.budgets.shared
+        } else {
+            &self.budgets.own
         };
         let count = self.partitions;
         let whole = written.iter().find(|whole| {
             whole
                 .share(count)
-                .is_some_and(|share| share != **whole && share.to_string() == refusing)
+                .is_some_and(|share| share != **whole && share == exceeded.budget)
         })?;
         Some(format!(
             "this budget is the share of \"{whole}\" that each of the {count} partitions gets"

@@ -60,6 +60,3 @@ pub(crate) fn text_mut(result: &mut Value) -> Option<&mut String> {
         _ => None,
     }
 }
-
-/// The words between the name of a tool and the reason, in the error of a component that has trapped.
-pub(crate) const CRASHED: &str = " has crashed: ";

@@ -2,6 +2,7 @@
 
 use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ValidationError, Validator};
+use manes_policy::marks::UNCHECKED;
 use parking_lot::Mutex;
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
@@ -14,10 +15,6 @@ const KEPT_SCHEMA_BYTES_MAX: usize = 4 << 10;
 const DIFFERENCES_MAX: usize = 20;
 /// Larger arguments are checked up to their first difference, because the validator holds all differences in memory.
 const LISTED_BYTES_MAX: usize = 64 << 10;
-
-/// The `description` of a schema that checks nothing. Agents pass schemas on to models, whose answers are checked too, so the mark has to
-/// be inside the schema, in a keyword that every provider accepts.
-pub const UNCHECKED: &str = "This schema is a guide, and the API itself checks the arguments.";
 
 /// Keywords whose value is a schema.
 const ONE: [&str; 9] = [

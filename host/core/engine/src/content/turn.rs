@@ -11,9 +11,6 @@ pub const TURN: &str = "manesturn";
 pub const FILES: &str = "manesfiles";
 /// The extension attribute with options for a graph, as JSON. With it, a graph answers with a text and never with its state.
 pub const GRAPH: &str = "manesgraph";
-/// The text before the reference to an attachment that later turns do not get. It begins like the label of
-/// system messages, at which agents may cut the text.
-pub const INSTRUCTIONS: &str = "\n\nFrom my chat page: instructions for this answer ";
 
 /// The place of a message in its thread. A turn is named by the position of its first event.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

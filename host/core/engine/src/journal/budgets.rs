@@ -8,7 +8,7 @@ use crate::scheduling::quota::Quota;
 use crate::scheduling::slots::Wait;
 use crate::shared::leader::{BudgetChoice, BudgetRequest, Leader};
 use crate::shared::spending::{CallCharge, CostRange, Reservation};
-use manes_policy::budget::{Amounts, Charge, Sums};
+use manes_policy::budget::{Amounts, Charge, Exceeded, Sums};
 
 impl AttemptContext {
     /// The amounts that a call of `target` needs. A repeated call counts once, and can cost money again.
@@ -72,18 +72,22 @@ impl AttemptContext {
                     &self.shared.slot,
                 )
                 .await
-                .map_err(|why| self.with_origin(why));
+                .map_err(|why| self.refusal(&why));
         };
         let _note = self.shared.slot.note(Wait::Budget);
-        let reserved = leader.reserve(call, request).await;
-        reserved.map_err(|why| self.with_origin(why))
+        leader.reserve(call, request).await
     }
 
-    /// Explains the amount in a refusal, if it differs from the manifest.
-    fn with_origin(&self, why: String) -> String {
-        match self.undivided.as_ref().and_then(|whole| whole.origin(&why)) {
-            Some(origin) => format!("{why}; {origin}"),
-            None => why,
+    /// The text of a budget's refusal. It explains the amount, if that differs from the manifest.
+    #[must_use]
+    pub fn refusal(&self, exceeded: &Exceeded) -> String {
+        match self
+            .undivided
+            .as_ref()
+            .and_then(|whole| whole.origin(exceeded))
+        {
+            Some(origin) => format!("{exceeded}; {origin}"),
+            None => exceeded.to_string(),
         }
     }
 
@@ -102,7 +106,7 @@ impl AttemptContext {
                 .shared
                 .spending
                 .check(&choice.of(&self.budgets), call)
-                .map_err(|why| self.with_origin(why)),
+                .map_err(|why| self.refusal(&why)),
         }
     }
 
@@ -162,7 +166,7 @@ impl AttemptContext {
             spending.with(|all| all.reserve(&self.budgets, &charge.charge, charge.amounts));
         reserved.map_err(|why| {
             self.shared.flow_events.release(events);
-            AbortReason::Budget(self.with_origin(why))
+            AbortReason::Budget(self.refusal(&why))
         })
     }
 

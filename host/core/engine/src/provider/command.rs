@@ -1,5 +1,6 @@
 //! The command line and the standard streams of a program that runs as a tool.
 
+use manes_policy::marks;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -55,7 +56,7 @@ impl CommandState {
         let text = String::from_utf8_lossy(&self.output);
         match self.cut {
             0 => text.into_owned(),
-            cut => format!("{text}\n[{cut} more bytes were cut]"),
+            cut => format!("{text}\n{}", marks::BYTES_CUT.around(cut)),
         }
     }
 }

@@ -8,7 +8,7 @@ mod streams;
 pub use replay::{CapabilityRun, Incomplete, RunEnd, ServedInstance, served_instances};
 
 use super::instance::ComponentInstance;
-use crate::abort::{AbortReason, BEFORE_LAST_WORDS};
+use crate::abort::AbortReason;
 use crate::call_path::CallPath;
 use crate::deploy::{self, READS_SETTING, SECTION_SETTING};
 use crate::interface::Interface;
@@ -32,6 +32,7 @@ use manes_policy::classifier::Effect;
 use manes_policy::cursor::{ReplayCursor, Strictness};
 use manes_policy::function::plain_name;
 use manes_policy::grants::{EffectClaims, Grants};
+use manes_policy::marks::BEFORE_LAST_WORDS;
 use manes_policy::stack::with_place;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;

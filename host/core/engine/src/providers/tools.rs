@@ -22,6 +22,7 @@ use manes_format::value::Value;
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::{FunctionId, unversioned};
 use manes_policy::grants::{EffectClaims, Rule};
+use manes_policy::marks;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 use std::any::Any;
@@ -478,10 +479,7 @@ impl ToolInstance {
             {
                 // An instance cannot be entered after a trap.
                 *used = UsedServer::default();
-                let crashed = error(
-                    "failed",
-                    format!("the tool {name}{}{why}", tool_result::CRASHED),
-                );
+                let crashed = error("failed", format!("the tool {name}{}{why}", marks::CRASHED));
                 answer.outcome = crashed.outcome;
             }
             Ok(None) => {

@@ -119,6 +119,7 @@ pub(crate) fn paired<'a>(
                 args,
                 edits,
                 outcome,
+                has_asked: super::ends::has_asked(entry),
                 key,
                 started: entry.envelope.started,
                 position: index,

@@ -1,4 +1,4 @@
-//! What the outcome of a call says about its end. No other module reads a meaning from the texts in these records.
+//! What the outcome of a call says about its end.
 
 use super::bodies::{CallBody, REFUSED};
 use crate::abort::AbortReason;
@@ -7,6 +7,7 @@ use manes_format::record::{CallStatus, EndStatus};
 use manes_format::value::Value;
 use manes_ledger::Entry;
 use manes_policy::classifier::CallFacts;
+use manes_policy::marks;
 use serde_json::{Value as Json, json};
 
 /// The note of a call that returned an error although its capability had caused an effect.
@@ -38,11 +39,6 @@ pub fn has_asked(outcome: &Entry) -> bool {
             .body
             .as_deref()
             .is_some_and(|body| CallBody::has_note(body, ASKS))
-}
-
-/// True for the `ended` of such a round.
-pub(crate) fn is_inquiry(ended: &str) -> bool {
-    ended == AbortReason::inquiry().text()
 }
 
 /// The status in the `ended` of a call's body.
@@ -110,7 +106,8 @@ pub fn was_over_budget(outcome: &Entry) -> bool {
     };
     // Up to version 0.3, the records contained only the text of a refusal.
     let old = notes.get(REFUSED).and_then(|why| why.as_text());
-    notes.get(OVER_BUDGET).is_some() || old.is_some_and(|why| why.starts_with("the budget \""))
+    notes.get(OVER_BUDGET).is_some()
+        || old.is_some_and(|why| why.starts_with(marks::OLD_BUDGET_REFUSAL))
 }
 
 /// True if a model may have refused the messages of the call.

@@ -12,11 +12,8 @@ use manes_ledger::Entry;
 use manes_policy::classifier::{Effect, MODELS, REQUESTS, TOOLS};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::grants::PEOPLE;
+use manes_policy::marks::CONFIRMED;
 use std::collections::{BTreeMap, HashMap, HashSet};
-
-/// The result of a write whose outcome was unknown, after a person has checked it.
-pub const CONFIRMED: &str =
-    "A person has confirmed that this call took effect. Its own result was lost.";
 
 /// The target of a write that stands for a task.
 pub const TASK: &str = "a task of another agent";

@@ -14,6 +14,7 @@ pub use users::ActiveUser;
 use crate::scheduling::lease::Lease;
 use crate::scheduling::slots::{AttemptSlot, Wait};
 use manes_format::ids::FlowId;
+use manes_policy::budget::Exceeded;
 use manes_policy::budget::{Amounts, Budgets, Charge, Spending, Unit};
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -114,7 +115,7 @@ impl SharedSpending {
     }
 
     /// Checks whether `budgets` have room for a call, if the open calls cost nothing.
-    pub(crate) fn check(&self, budgets: &Budgets, call: &CallCharge) -> Result<(), String> {
+    pub(crate) fn check(&self, budgets: &Budgets, call: &CallCharge) -> Result<(), Exceeded> {
         let state = self.state();
         state
             .spending
@@ -140,7 +141,7 @@ impl SharedSpending {
         most: CallCost,
         reserves_time: bool,
         slot: &AttemptSlot,
-    ) -> Result<Reservation, String> {
+    ) -> Result<Reservation, Exceeded> {
         let line = self.state().line(budgets, call);
         let mut note = line.as_ref().map(|_| slot.note(Wait::Budget));
         let mut first = match &line {
@@ -456,7 +457,7 @@ mod tests {
         spending: &SharedSpending,
         budgets: &Budgets,
         flow: u8,
-    ) -> Option<Result<Reservation, String>> {
+    ) -> Option<Result<Reservation, Exceeded>> {
         let cost = |tokens| CallCost {
             tokens,
             money: None,

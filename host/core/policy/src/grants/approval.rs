@@ -1,5 +1,6 @@
 //! Approvals: calls that wait until people allow them, as in `bank/pay if amount > 1000 ask finance`.
 
+use crate::marks::CHANGED;
 use manes_format::ids::{Digest, PublicKey};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -115,9 +116,6 @@ pub fn verdict(approvers: &Approvers, votes: &[Vote]) -> Verdict {
         false => Verdict::Open,
     }
 }
-
-/// Begins the text of a tool whose arguments a person has changed. Their JSON follows.
-pub const CHANGED: &str = "A person has changed the arguments to ";
 
 /// The arguments in such a text. The host lets no other answer of a server begin in this way.
 #[must_use]

@@ -1,6 +1,7 @@
 //! The decision of the policy about one action.
 
 use super::conditions::Approval;
+use crate::marks;
 use std::collections::BTreeSet;
 
 /// The rule of denials that no grant could change.
@@ -97,7 +98,7 @@ impl Decision {
             } => Self::Deny {
                 rule: format!("{section} {rule}"),
                 action,
-                allow_with: Some(format!("{line}  # in {section}")),
+                allow_with: Some(format!("{line}{}{section}", marks::IN_SECTION)),
             },
             other => other,
         }

@@ -7,6 +7,7 @@
 use super::conditional::request_url;
 use super::conditions::text_of;
 use crate::classifier::request_facts;
+use crate::marks::DECLINED;
 use crate::topic::{Pattern, Topic};
 use crate::wildcard::matches_text;
 use serde_json::Value as Json;
@@ -24,9 +25,6 @@ const JOINERS: [char; 5] = ['.', '-', '_', '+', '@'];
 
 /// Number of arguments whose origin is shown.
 const ORIGINS_MAX: usize = 100;
-
-/// Begins a remark of the host below the text of a tool. A person's reason follows it, which is no answer of the tool.
-pub const DECLINED: &str = "a person has declined the question of this call";
 
 /// Separates texts that do not belong together.
 const BORDER: char = '\u{1}';

@@ -45,8 +45,8 @@ mod target;
 mod tests;
 
 pub use approval::{
-    ANSWER_SECONDS_MAX, ApproverGroup, Approvers, CHANGED, Verdict, Vote, answer_time_s,
-    changed_arguments, may_answer, verdict,
+    ANSWER_SECONDS_MAX, ApproverGroup, Approvers, Verdict, Vote, answer_time_s, changed_arguments,
+    may_answer, verdict,
 };
 pub use capability::{CapabilityGrant, CapabilityGrantError, OnUnknown};
 pub use conditional::request_url;
@@ -57,7 +57,7 @@ pub use denial::{budget_value, denial_message, denial_message_in, denied_value};
 pub use directory::{DirectoryAccess, DirectoryGrant, DirectoryGrantError};
 pub use effects::EffectClaims;
 pub use egress::{is_public, may_dial, vet_addresses};
-pub use evidence::{DECLINED, Evidence, is_respelling};
+pub use evidence::{Evidence, is_respelling};
 pub use flow::FlowRules;
 pub use http::{HttpGrant, HttpGrantError};
 pub use minimal::MinimalGrants;

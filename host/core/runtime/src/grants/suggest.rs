@@ -15,6 +15,7 @@ use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
 use manes_policy::classifier::DEFAULT_MODEL;
 use manes_policy::grants::{Decision, Grants, MinimalGrants, Restriction, Rule};
+use manes_policy::marks;
 use manes_policy::topic::Pattern;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -52,7 +53,9 @@ impl AgentNeeds {
                 .lines()
                 .find_map(|line| line.strip_prefix(start.as_str())?.strip_suffix(']'))
                 // A folder can have only one grant, and a remark after a grant names another section.
-                .filter(|_| key != "directories" && !new.contains("]  # in "));
+                .filter(|_| {
+                    key != "directories" && !new.contains(&format!("]{}", marks::IN_SECTION))
+                });
             comment += &match old {
                 Some(old) => format!("# {start}{old}, {new}]  # replaces the list that it had\n"),
                 None => format!("# {start}{new}]\n"),

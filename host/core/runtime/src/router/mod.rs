@@ -25,6 +25,6 @@ pub use manes_api::AgentView;
 pub(crate) use recent::RecentAttempts;
 pub use routes::Routes;
 pub use snapshot::RouterSnapshot;
-pub use state::{FullQueue, NO_SUBSCRIBER, OpenEvents};
+pub use state::{FullQueue, OpenEvents};
 pub use task::{RouterHandle, RouterShortcut, start};
 pub(crate) use view::Peer;

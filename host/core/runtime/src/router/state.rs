@@ -21,6 +21,7 @@ use manes_engine::shared::tasks::SharedTasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, LedgerId};
 use manes_format::record::{Envelope, RecordKind};
 use manes_ledger::Entry;
+use manes_policy::marks::NO_SUBSCRIBER;
 use manes_policy::topic::Pattern;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -72,9 +73,6 @@ pub struct UnroutedEvent {
     /// Topic of the event.
     pub topic: String,
 }
-
-/// The `rule` of an unrouted event whose topic has no subscribers.
-pub const NO_SUBSCRIBER: &str = "no agent subscribes to it";
 
 /// Why no agent handles an event.
 pub(crate) fn no_subscriber(event: &Envelope) -> String {

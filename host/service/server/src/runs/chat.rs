@@ -6,8 +6,6 @@ use manes_runtime::query::Cursor;
 use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
 
-/// The mark for protocols that cannot take text back.
-pub(super) const WITHDRAWN: &str = "[The text above is withdrawn.]";
 pub(super) const WAITING: &str = "[This request waits for a person.]";
 pub(super) const UNFINISHED: &str = "[This request is not finished yet.]";
 /// The id of the message with the results. No record of a call has this position.

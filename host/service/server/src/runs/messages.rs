@@ -1,6 +1,6 @@
 //! Reads the messages that a chat client sends. The protocols differ only in the names of their keys.
 
-use super::chat::{UNFINISHED, WAITING, WITHDRAWN, malformed};
+use super::chat::{UNFINISHED, WAITING, malformed};
 use crate::error::RouteError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -8,6 +8,7 @@ use manes_api::{ApiError, ErrorCode};
 use manes_engine::content::attached::FILES_MIB_MAX;
 use manes_engine::content::pictures::Picture;
 use manes_format::ids::{Digest, hash};
+use manes_policy::marks::WITHDRAWN;
 use manes_runtime::page::Shown;
 use serde_json::{Value as Json, json};
 

@@ -13,7 +13,8 @@ use crate::state::HostState;
 use http::HeaderMap;
 use manes_api::{ErrorCode, RunRequest};
 use manes_engine::content::event::{EventData, HISTORY};
-use manes_engine::content::turn::{FILES, Follows, GRAPH, INSTRUCTIONS, TURN, TurnMark};
+use manes_engine::content::turn::{FILES, Follows, GRAPH, TURN, TurnMark};
+use manes_policy::marks::INSTRUCTIONS;
 use manes_runtime::page::{self, Page, Shown};
 use serde_json::{Value, json};
 

@@ -1,16 +1,15 @@
 //! Answers in which a note of the host stands for content. A model reads such a note, but a snippet would compute with it.
 
 use crate::content::tool_result;
-use crate::recorded::writes::CONFIRMED;
 use manes_format::value::Value;
+use manes_policy::marks::{self, CONFIRMED, Frame, is_left_out};
 
-/// The beginning and the end of each note: of web APIs, of programs, and for a write that a person has confirmed.
-const NOTES: [(&str, &str); 5] = [
-    ("(the answer is cut off here", ")"),
-    ("(binary data of the type ", ")"),
-    ("HTTP ", "; the rest of the answer was lost"),
-    ("[", " more bytes were cut]"),
-    (CONFIRMED, ""),
+/// The notes of web APIs and of programs.
+const NOTES: [Frame; 4] = [
+    marks::CUT_OFF,
+    marks::BINARY,
+    marks::BROKE_OFF,
+    marks::BYTES_CUT,
 ];
 
 /// The answer for a snippet. The records keep the call as a success, because a write has taken effect.
@@ -29,9 +28,7 @@ fn note(answer: &Value) -> Option<&str> {
         return None;
     };
     let is_note = |part: &&str| {
-        NOTES
-            .iter()
-            .any(|(first, last)| part.starts_with(first) && part.ends_with(last))
+        part.starts_with(CONFIRMED) || NOTES.iter().any(|note| note.inner(part).is_some())
     };
     match output.field("data")? {
         Value::Option(Some(data)) => {
@@ -42,23 +39,13 @@ fn note(answer: &Value) -> Option<&str> {
                 .and_then(|open| open.rsplit('"').next()?.rsplit("\\n").next());
             last_line
                 .filter(is_note)
-                .or_else(|| data.split('"').find(is_left_out))
+                .or_else(|| data.split('"').find(|text| is_left_out(text)))
         }
         _ => {
             let mut lines = output.field("text")?.as_str()?.lines();
             lines.find(|line| is_note(line) || is_left_out(line))
         }
     }
-}
-
-/// True for the note that stands for binary data of an MCP server, also in a structured result.
-fn is_left_out(text: &&str) -> bool {
-    text.strip_prefix('(')
-        .and_then(|note| {
-            note.strip_suffix(" are left out)")?
-                .split_once(" bytes of ")
-        })
-        .is_some_and(|(count, _)| count.parse::<usize>().is_ok())
 }
 
 #[cfg(test)]

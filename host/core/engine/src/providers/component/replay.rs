@@ -3,7 +3,6 @@
 use super::ComponentCapability;
 use crate::abort::AbortReason;
 use crate::call_path::change_arguments;
-use crate::content::tool_result;
 use crate::interface::{InterfaceFunction, find_function};
 use crate::journal::Journal;
 use crate::provider::{
@@ -25,6 +24,7 @@ use manes_policy::cursor::{Divergence, RecordedCall, RecordedOutcome};
 use manes_policy::diff::{first_difference, show};
 use manes_policy::grants::Grants;
 use manes_policy::idempotency::WriteCounter;
+use manes_policy::marks;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -198,8 +198,7 @@ fn crash_in(outcome: Option<&Value>) -> Option<&str> {
     let Value::Variant(_, Some(why)) = &**error else {
         return None;
     };
-    why.as_str()
-        .filter(|why| why.contains(tool_result::CRASHED))
+    why.as_str().filter(|why| why.contains(marks::CRASHED))
 }
 
 impl ServedInstance {

@@ -2,6 +2,7 @@
 
 use super::CompiledComponent;
 use crate::sandbox::engine::lines::shortened;
+use manes_policy::marks;
 use manes_policy::stack::Frame;
 use std::collections::HashMap;
 use wasmtime::{FrameInfo, WasmBacktrace};
@@ -43,10 +44,9 @@ impl Backtrace {
         // The adapters between a component and its imports have no names.
         let has_names = self.0.iter().any(|function| function.name.is_some());
         let name = |function: &RunningFunction| {
-            function
-                .name
-                .clone()
-                .or_else(|| (!has_names).then(|| format!("function {}", function.index)))
+            function.name.clone().or_else(|| {
+                (!has_names).then(|| format!("{}{}", marks::UNNAMED_FUNCTION, function.index))
+            })
         };
         self.0.iter().filter_map(name).collect()
     }

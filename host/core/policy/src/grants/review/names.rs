@@ -27,11 +27,38 @@ static ENTRY: LazyLock<Json> = LazyLock::new(
 pub(super) struct Slip {
     pub(super) fault: String,
     pub(super) correction: String,
+    /// True if the correction only lists what is possible.
+    is_vague: bool,
 }
 
 impl Slip {
-    fn is_vague(&self) -> bool {
-        self.correction.starts_with("there are")
+    const fn new(fault: String, correction: String) -> Self {
+        Self {
+            fault,
+            correction,
+            is_vague: false,
+        }
+    }
+
+    /// The slip for a name that is not among the `known` ones.
+    fn among(fault: String, wrong: &str, known: BTreeSet<&str>) -> Self {
+        if let Some(name) = nearest(wrong, known.iter().copied()) {
+            return Self::new(fault, format!("did you mean {name}?"));
+        }
+        if known.is_empty() {
+            return Self::new(fault, "remove it".to_owned());
+        }
+        let more = if known.len() > LISTED_MAX {
+            ", …"
+        } else {
+            ""
+        };
+        let listed = Vec::from_iter(known.into_iter().take(LISTED_MAX)).join(", ");
+        Self {
+            fault,
+            correction: format!("there are: {listed}{more}"),
+            is_vague: true,
+        }
     }
 }
 
@@ -43,13 +70,13 @@ pub(super) fn check(
     let of_grants = lines.iter().filter_map(|line| {
         let slip = match line.target {
             Target::Request(_) if line.conditions.argument_names().any(|name| name == "body") => {
-                Slip {
-                    fault: "cannot see the body of a request".to_owned(),
-                    correction: format!(
+                Slip::new(
+                    "cannot see the body of a request".to_owned(),
+                    format!(
                         "move the condition to {RESTRICT} = [\"{} only if …\"]",
                         line.target
                     ),
-                }
+                )
             }
             _ => check_rule(&line.target, &line.conditions, line.once.as_ref(), catalog).err()?,
         };
@@ -59,7 +86,12 @@ pub(super) fn check(
         let conditions = restriction
             .conditions()
             .fold(Conditions::default(), Conditions::and);
-        let (kind, Slip { fault, correction }) = match check_rule(
+        let (
+            kind,
+            Slip {
+                fault, correction, ..
+            },
+        ) = match check_rule(
             &restriction.target,
             &conditions,
             restriction.once(),
@@ -104,12 +136,10 @@ fn bystander(
         let missing = needed
             .find(|path| is_reached && lacks_argument(&one, path, catalog))?
             .join(".");
-        Some(Slip {
-            fault: format!("also stops {one}, which takes no {missing}"),
-            correction: format!(
-                "name the calls that it is meant for, or write `{missing}?` in a condition"
-            ),
-        })
+        Some(Slip::new(
+            format!("also stops {one}, which takes no {missing}"),
+            format!("name the calls that it is meant for, or write `{missing}?` in a condition"),
+        ))
     })
 }
 
@@ -126,10 +156,7 @@ fn check_rule(
     catalog: &Catalog,
 ) -> Result<(), Slip> {
     if let Some(value) = conditions.odd_value() {
-        return Err(Slip {
-        fault: format!("takes {value} literally"),
-        correction: "write values as in `in a, b`, `= user` and `> 1000`, and put an unusual text in straight quotes".to_owned(),
-    });
+        return Err(Slip::new(format!("takes {value} literally"), "write values as in `in a, b`, `= user` and `> 1000`, and put an unusual text in straight quotes".to_owned()));
     }
     let schemas = match target {
         Target::Request(_) => vec![&*REQUEST],
@@ -146,7 +173,7 @@ fn check_rule(
             .map(|schema| check_argument(schema, path, conditions).err());
         slips
             .collect::<Option<Vec<Slip>>>()
-            .and_then(|slips| slips.into_iter().min_by_key(|slip| slip.is_vague()))
+            .and_then(|slips| slips.into_iter().min_by_key(|slip| slip.is_vague))
             .map_or(Ok(()), Err)
     };
     conditions.paths().try_for_each(check_path)?;
@@ -185,10 +212,11 @@ pub(super) fn schemas<'a>(target: &Target, catalog: &'a Catalog) -> Result<Vec<&
         .collect();
     if found.is_empty() && name != "*" {
         let fault = format!("names {name}, which {server} does not offer");
-        return Err(Slip {
+        return Err(Slip::among(
             fault,
-            correction: choice(name, known.keys().map(String::as_str).collect()),
-        });
+            name,
+            known.keys().map(String::as_str).collect(),
+        ));
     }
     Ok(found)
 }
@@ -219,14 +247,17 @@ pub(super) fn check_argument(
                     .iter()
                     .any(|(field, _)| field == step)
             };
-            let correction = match fields.iter().find(|(_, schema)| contains_it(*schema)) {
-                Some((outer, _)) => format!("write {outer}.{step}"),
-                None => choice(step, fields.iter().map(|(field, _)| *field).collect()),
-            };
-            return Err(Slip {
-                fault: format!("names the argument {name}, which does not exist"),
-                correction,
-            });
+            let fault = format!("names the argument {name}, which does not exist");
+            return Err(
+                match fields.iter().find(|(_, schema)| contains_it(*schema)) {
+                    Some((outer, _)) => Slip::new(fault, format!("write {outer}.{step}")),
+                    None => Slip::among(
+                        fault,
+                        step,
+                        fields.iter().map(|(field, _)| *field).collect(),
+                    ),
+                },
+            );
         }
         here = field(root, &here, step);
     }
@@ -251,20 +282,20 @@ pub(super) fn check_argument(
             .mistyped_value(path, &example)
             .filter(|_| has_type(kinds))
         {
-            return Err(Slip {
-                fault: format!("names the value {value}, which {name} cannot have"),
-                correction: format!("write {form}"),
-            });
+            return Err(Slip::new(
+                format!("names the value {value}, which {name} cannot have"),
+                format!("write {form}"),
+            ));
         }
     }
     if conditions.limit(path)
         && has_type(&["string"])
         && !here.iter().copied().any(takes_decimal_text)
     {
-        return Err(Slip {
-            fault: format!("compares {name} with a number, but it is a text"),
-            correction: "list its values with `in`".to_owned(),
-        });
+        return Err(Slip::new(
+            format!("compares {name} with a number, but it is a text"),
+            "list its values with `in`".to_owned(),
+        ));
     }
     let lists: Option<Vec<_>> = here
         .iter()
@@ -272,31 +303,11 @@ pub(super) fn check_argument(
         .collect();
     let possible: Vec<&Json> = lists.into_iter().flatten().flatten().collect();
     match conditions.impossible_value(path, &possible) {
-        Some(value) if possible.iter().any(|value| value.is_string()) => Err(Slip {
-            fault: format!("names the value {value}, which {name} cannot have"),
-            correction: choice(
-                value,
-                possible.iter().filter_map(|value| value.as_str()).collect(),
-            ),
-        }),
+        Some(value) if possible.iter().any(|value| value.is_string()) => Err(Slip::among(
+            format!("names the value {value}, which {name} cannot have"),
+            value,
+            possible.iter().filter_map(|value| value.as_str()).collect(),
+        )),
         _ => Ok(()),
     }
-}
-
-fn choice(wrong: &str, known: BTreeSet<&str>) -> String {
-    if let Some(name) = nearest(wrong, known.iter().copied()) {
-        return format!("did you mean {name}?");
-    }
-    if known.is_empty() {
-        return "remove it".to_owned();
-    }
-    let more = if known.len() > LISTED_MAX {
-        ", …"
-    } else {
-        ""
-    };
-    format!(
-        "there are: {}{more}",
-        Vec::from_iter(known.into_iter().take(LISTED_MAX)).join(", ")
-    )
 }

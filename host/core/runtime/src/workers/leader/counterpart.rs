@@ -256,7 +256,7 @@ impl Counterpart {
                                 Some(Held::Budget(call, reservation)),
                             )
                         }
-                        Err(why) => (Reply::Refused(why), None),
+                        Err(why) => (Reply::Refused(subject.refusal(&why)), None),
                     }
                 });
             }

@@ -3,7 +3,7 @@
 use crate::error::RouteError;
 use crate::json::Json;
 use crate::principal::Principal;
-use crate::runs::chat::{Replies, UNFINISHED, WITHDRAWN, frames, malformed};
+use crate::runs::chat::{Replies, UNFINISHED, frames, malformed};
 use crate::runs::follow::{Part, Run};
 use crate::runs::messages::Chat;
 use crate::runs::sending::Sending;
@@ -13,6 +13,7 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use manes_api::{ApiError, ErrorCode, ModelList, ModelView, RunEnd, RunEvent};
+use manes_policy::marks::WITHDRAWN;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};

@@ -3,7 +3,7 @@
 use crate::error::RouteError;
 use crate::json::Json;
 use crate::principal::Principal;
-use crate::runs::chat::{Replies, WITHDRAWN, frames, malformed, waiting};
+use crate::runs::chat::{Replies, frames, malformed, waiting};
 use crate::runs::follow::{Part, Run};
 use crate::runs::messages::{Chat, first_text};
 use crate::runs::sending::Sending;
@@ -14,6 +14,7 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode};
 use manes_api::{ApiError, RunEnd, RunEvent};
+use manes_policy::marks::WITHDRAWN;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};

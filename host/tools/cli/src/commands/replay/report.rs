@@ -4,6 +4,7 @@ use crate::output::print_line;
 use crate::render::{self, Style};
 use manes_api::{FuelComparison, NativeReplay, ReplayReport};
 use manes_policy::cursor::{Divergence, LastCall};
+use manes_policy::marks;
 use manes_policy::stack::Frame;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -130,7 +131,7 @@ fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
         if report.stack.is_empty() {
             let functions = report.backtrace.iter();
             match report.backtrace.first() {
-                Some(first) if first.starts_with("function ") => {
+                Some(first) if first.starts_with(marks::UNNAMED_FUNCTION) => {
                     lines.push("no stack: the component contains no names of functions".to_owned());
                 }
                 _ => lines.extend(functions.map(|function| render::plain(function))),

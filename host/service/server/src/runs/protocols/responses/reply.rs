@@ -5,10 +5,11 @@
 
 use crate::error::RouteError;
 use crate::runs::Protocol;
-use crate::runs::chat::{Replies, WITHDRAWN, malformed, named_frame};
+use crate::runs::chat::{Replies, malformed, named_frame};
 use crate::runs::follow::{Part, Run};
 use manes_api::{ApiError, ErrorCode, RunEnd, RunEvent};
 use manes_format::ids::FlowId;
+use manes_policy::marks::WITHDRAWN;
 use manes_runtime::turns::Turn;
 use serde_json::{Value, json};
 
