@@ -35,7 +35,7 @@ pub struct TestHost {
     sections: Vec<ManifestSection>,
     results: Vec<String>,
     system: Option<System>,
-    native: Vec<Arc<dyn ProviderFactory>>,
+    builtin: Vec<Arc<dyn ProviderFactory>>,
 }
 
 /// Creates a new engine. Its cache of compiled code is kept between test runs.
@@ -112,10 +112,10 @@ impl TestHost {
         self.section("capability", name, component)
     }
 
-    /// Adds a native capability.
+    /// Adds a built-in capability.
     #[must_use]
-    pub fn native(mut self, capability: Arc<dyn ProviderFactory>) -> Self {
-        self.native.push(capability);
+    pub fn builtin(mut self, capability: Arc<dyn ProviderFactory>) -> Self {
+        self.builtin.push(capability);
         self
     }
 
@@ -277,7 +277,7 @@ impl TestHost {
         let manifest = Manifest::parse(&text, Path::new("/"))
             .map_err(|error| anyhow!("{error}\n---\n{text}"))?;
         let providers = self
-            .native
+            .builtin
             .into_iter()
             .fold(host_providers(engine()), HostProviders::with_capability);
         let prepared = PreparedManifest::default().with_providers(Arc::new(providers));

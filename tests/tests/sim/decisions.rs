@@ -9,7 +9,7 @@ use manes_api::FlowView;
 use manes_engine::content::event::EventContent;
 use manes_engine::interface::parse_wit;
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    BoxFuture, BuiltinCapability, BuiltinInterfaces, GuestContext, Provider, ProviderAnswer,
     ProviderCall, ProviderFactory, ProviderFailure,
 };
 use manes_engine::providers::toolbox;
@@ -17,8 +17,8 @@ use manes_format::record::AnswerStatus;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
 use manes_runtime::host::{Host, PreparedManifest, Submission};
+use manes_runtime::manifest::BuiltinCapabilities;
 use manes_runtime::manifest::Manifest;
-use manes_runtime::manifest::NativeCapabilities;
 use manes_runtime::query;
 use manes_system::System;
 use manes_tests::sim::{CutPoint, Machine, SimDisk, boot_with};
@@ -59,25 +59,25 @@ struct World {
 struct Outside(Arc<Mutex<World>>);
 
 #[derive(Debug)]
-struct Instance(Outside, NativeInterfaces);
+struct Instance(Outside, BuiltinInterfaces);
 
-impl NativeCapabilities for Outside {
+impl BuiltinCapabilities for Outside {
     fn create<'a>(
         &'a self,
         _: &'a Manifest,
         _: &'a std::collections::BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
-        let native = |name, interfaces: std::collections::BTreeMap<_, _>| {
+        let builtin = |name, interfaces: std::collections::BTreeMap<_, _>| {
             let outside = self.clone();
             let create = move |_: &GuestContext, interfaces| Instance(outside.clone(), interfaces);
             let claims = EffectClaims::new([("toolbox.rate", Effect::Read)]);
-            Arc::new(NativeCapability::new(name, interfaces.into(), create).with_effects(claims))
+            Arc::new(BuiltinCapability::new(name, interfaces.into(), create).with_effects(claims))
                 as Arc<dyn ProviderFactory>
         };
         let model = parse_wit(include_str!("../../../wit/llm/llm.wit")).expect("the contract");
         Box::pin(ready(Ok(vec![
-            native("llm", model),
-            native("bank", toolbox().expect("the contract")),
+            builtin("llm", model),
+            builtin("bank", toolbox().expect("the contract")),
         ])))
     }
 }
@@ -179,7 +179,7 @@ impl Office {
             .build()?;
         runtime.block_on(self.machine.run_until_cut(async {
             let prepared = PreparedManifest::compile(manes_tests::host::engine(), &manifest)?;
-            let prepared = prepared.with_native(Arc::new(self.outside.clone()));
+            let prepared = prepared.with_builtin(Arc::new(self.outside.clone()));
             let (host, ledger) = boot_with(
                 &self.machine,
                 &self.disk,

@@ -10,7 +10,7 @@ use manes_api::FlowView;
 use manes_engine::content::event::EventContent;
 use manes_engine::interface::{offer_started, parse_wit};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    BoxFuture, BuiltinCapability, BuiltinInterfaces, GuestContext, Provider, ProviderAnswer,
     ProviderCall, ProviderFactory,
 };
 use manes_engine::providers::toolbox;
@@ -19,7 +19,7 @@ use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
 use manes_runtime::host::{PreparedManifest, Submission};
-use manes_runtime::manifest::{Manifest, NativeCapabilities};
+use manes_runtime::manifest::{BuiltinCapabilities, Manifest};
 use manes_runtime::query;
 use manes_system::System;
 use manes_tests::sim::{CutPoint, Machine, SimDisk, boot_with};
@@ -62,21 +62,21 @@ struct Outside {
 }
 
 #[derive(Debug, Clone)]
-struct Instance(Outside, NativeInterfaces);
+struct Instance(Outside, BuiltinInterfaces);
 
-impl NativeCapabilities for Outside {
+impl BuiltinCapabilities for Outside {
     fn create<'a>(
         &'a self,
         _: &'a Manifest,
         _: &'a BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
-        let native = |name, interfaces: BTreeMap<_, _>| {
+        let builtin = |name, interfaces: BTreeMap<_, _>| {
             let outside = self.clone();
             let create = move |_: &GuestContext, interfaces| Instance(outside.clone(), interfaces);
             let claims = EffectClaims::new([("toolbox.rate", Effect::Read)]);
             let claims =
                 claims.with_idempotent(Vec::from_iter(self.has_keys.then(|| "*".to_owned())));
-            let capability = NativeCapability::new(name, interfaces.into(), create)
+            let capability = BuiltinCapability::new(name, interfaces.into(), create)
                 .with_effects(claims)
                 .with_gate(Gate::new(name, 8, Duration::MAX));
             Arc::new(capability) as Arc<dyn ProviderFactory>
@@ -85,9 +85,9 @@ impl NativeCapabilities for Outside {
         offer_started(&mut model);
         let tools = || toolbox().expect("the contract");
         let all = vec![
-            native("llm", model),
-            native("bank", tools()),
-            native("post", tools()),
+            builtin("llm", model),
+            builtin("bank", tools()),
+            builtin("post", tools()),
         ];
         Box::pin(std::future::ready(Ok(all)))
     }
@@ -182,7 +182,7 @@ impl Office {
             .build()?;
         runtime.block_on(self.machine.run_until_cut(async {
             let prepared = PreparedManifest::compile(&engine, &manifest)?
-                .with_native(Arc::new(self.outside.clone()));
+                .with_builtin(Arc::new(self.outside.clone()));
             let (host, ledger) = boot_with(
                 &self.machine,
                 &self.disk,

@@ -8,12 +8,12 @@ use anyhow::{Context as _, Result, ensure};
 use manes_engine::content::attached::Reading;
 use manes_engine::content::pictures::Picture;
 use manes_engine::provider::embedding::Embedder;
-use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
+use manes_engine::provider::{BoxFuture, BuiltinCapability, ProviderFactory};
 use manes_engine::providers::tool_source::{reading_tools, tool_server};
 use manes_engine::shared::spending::CostRange;
 use manes_format::value::Value;
 use manes_llm::EmbedderFactory;
-use manes_manifest::{DocumentsSection, EmbeddingModels as _, Manifest, NativeCapabilities};
+use manes_manifest::{BuiltinCapabilities, DocumentsSection, EmbeddingModels as _, Manifest};
 use manes_policy::wildcard::matches_text;
 use manes_search::Meaning;
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,7 +64,7 @@ impl DocumentsFactory {
         name: &str,
         section: &DocumentsSection,
         model: Option<Arc<dyn Embedder>>,
-    ) -> Result<NativeCapability> {
+    ) -> Result<BuiltinCapability> {
         let rules = manifest.agent.values().flat_map(|agent| &agent.tools);
         for (server, tool) in rules.filter_map(|rule| rule.name().split_once('/')) {
             ensure!(
@@ -116,7 +116,7 @@ fn warn_of_budgets(manifest: &Manifest, name: &str, model: &str) {
     }
 }
 
-impl NativeCapabilities for DocumentsFactory {
+impl BuiltinCapabilities for DocumentsFactory {
     fn read_attachment<'a>(
         &'a self,
         file: &'a Picture,

@@ -61,6 +61,7 @@ impl Dialect {
     }
 
     /// The variant to try after the server has refused `prompt`. `None` if the error has another cause.
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     pub(crate) fn after(self, error: &EndpointError, prompt: &Prompt) -> Option<Self> {
         // An account with little money may still pay for a shorter answer.
         let status = error

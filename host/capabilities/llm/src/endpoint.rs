@@ -69,6 +69,7 @@ impl Endpoint {
     }
 
     /// Sends a request.
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     pub(crate) async fn complete(
         &self,
         request: &Request,

@@ -294,6 +294,7 @@ impl Model {
     }
 
     /// Asks for an answer, and again if it is empty, does not match its schema or has a wrong call.
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     async fn reply(
         &self,
         request: &Request,

@@ -203,6 +203,7 @@ impl ModelInstance {
         embedded
     }
 
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     async fn answer(&self, call: ProviderCall<'_>) -> Result<ProviderAnswer, ProviderFailure> {
         let trap = |why: &str| ProviderFailure::Trap(why.to_owned());
         let function = self

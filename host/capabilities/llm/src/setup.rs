@@ -13,7 +13,7 @@ use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::scheduling::gate::Gate;
 use manes_engine::shared::live_text::LiveText;
 use manes_format::ids::{Digest, hash};
-use manes_manifest::NativeCapabilities;
+use manes_manifest::BuiltinCapabilities;
 use manes_manifest::SCRIPT;
 use manes_manifest::dotenv;
 use manes_manifest::{
@@ -242,7 +242,7 @@ impl ModelFactory {
     }
 }
 
-impl NativeCapabilities for ModelFactory {
+impl BuiltinCapabilities for ModelFactory {
     fn create_one<'a>(
         &'a self,
         manifest: &'a Manifest,

@@ -7,8 +7,8 @@ use crate::users::Connections;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::providers::tool_source::{reading_tools, tool_server};
 use manes_format::ids::{Digest, hash};
+use manes_manifest::BuiltinCapabilities;
 use manes_manifest::Manifest;
-use manes_manifest::NativeCapabilities;
 use manes_policy::grants::Grants;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,7 +144,7 @@ impl McpFactory {
     }
 }
 
-impl NativeCapabilities for McpFactory {
+impl BuiltinCapabilities for McpFactory {
     fn create_one<'a>(
         &'a self,
         manifest: &'a Manifest,

@@ -5,13 +5,13 @@ use crate::operation::Operation;
 use crate::schema::fields_below;
 use crate::spec::{Spec, budget_targets, rules};
 use manes_engine::deploy::SECTION_SETTING;
-use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
+use manes_engine::provider::{BoxFuture, BuiltinCapability, ProviderFactory};
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolSource, reading_tools, tool_server,
 };
 use manes_engine::scheduling::gate::Gate;
 use manes_manifest::did_you_mean::suggest;
-use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, NativeCapabilities, OpenApiSection};
+use manes_manifest::{BuiltinCapabilities, MCP_CONCURRENCY_DEFAULT, Manifest, OpenApiSection};
 use manes_policy::wildcard::matches_text;
 use parking_lot::Mutex;
 use serde_json::json;
@@ -54,7 +54,7 @@ impl OpenApiFactory {
         manifest: &Manifest,
         name: &str,
         section: &OpenApiSection,
-    ) -> Result<NativeCapability, String> {
+    ) -> Result<BuiltinCapability, String> {
         let spec = Spec::read(manifest, name, section).await?;
         check_names(manifest, name, &spec)?;
         // Each attempt lists the tools, and a file can have thousands.
@@ -155,7 +155,7 @@ fn check_names(manifest: &Manifest, server: &str, spec: &Spec) -> Result<(), Str
     Ok(())
 }
 
-impl NativeCapabilities for OpenApiFactory {
+impl BuiltinCapabilities for OpenApiFactory {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,

@@ -7,7 +7,7 @@ mod process;
 mod source;
 
 use manes_engine::content::own::{self, ANSWER, CONTINUE, DESCRIBE, RESULT, SERVER, Wanted};
-use manes_engine::provider::NativeCapability;
+use manes_engine::provider::BuiltinCapability;
 use manes_engine::providers::tool_source::{reading_tools, tool_server};
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_manifest::{Manifest, OutsideSection};
@@ -39,7 +39,7 @@ pub struct Machine<'a> {
 ///
 /// # Errors
 /// The component was built for other rules, a rule is misspelt, or the machine lacks the environment of the outside code.
-pub fn server(agent: Agent<'_>, machine: Option<Machine<'_>>) -> Result<NativeCapability, String> {
+pub fn server(agent: Agent<'_>, machine: Option<Machine<'_>>) -> Result<BuiltinCapability, String> {
     let section = OutsideSection::in_settings(agent.config).unwrap_or_default();
     let wanted = Wanted::new(
         &agent.grants.tools,

@@ -7,7 +7,7 @@ use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolOutput, ToolSource, reading_tools, tool_server,
 };
-use manes_manifest::{Manifest, NativeCapabilities, SKILLS_TOOL, may_run_in, skills_server};
+use manes_manifest::{BuiltinCapabilities, Manifest, SKILLS_TOOL, may_run_in, skills_server};
 use manes_policy::grants::Grants;
 use serde::Deserialize;
 use serde_json::json;
@@ -21,7 +21,7 @@ const LISTED_FILES_MAX: usize = 100;
 #[derive(Debug)]
 pub struct SkillsFactory;
 
-impl NativeCapabilities for SkillsFactory {
+impl BuiltinCapabilities for SkillsFactory {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,

@@ -15,7 +15,7 @@ use manes_engine::scheduling::gate::Gate;
 use manes_format::ids::UserId;
 use manes_format::value::Value;
 use manes_ledger::Ledger;
-use manes_manifest::{Manifest, NativeCapabilities};
+use manes_manifest::{BuiltinCapabilities, Manifest};
 use manes_policy::classifier::CallFacts;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,7 +100,7 @@ impl fmt::Debug for Workspaces {
     }
 }
 
-impl NativeCapabilities for Workspaces {
+impl BuiltinCapabilities for Workspaces {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,

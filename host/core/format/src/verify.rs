@@ -642,6 +642,7 @@ impl ChainVerifier {
     }
 
     /// Checks that a record follows from earlier records.
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     fn check_record(
         &mut self,
         envelope: &Envelope,

@@ -4,6 +4,7 @@
 //! the same in every working directory.
 
 mod agent;
+mod builtin;
 mod capability;
 mod chat;
 mod check;
@@ -20,7 +21,6 @@ mod invalid;
 mod lock;
 mod memory;
 mod model;
-mod native;
 mod nats;
 mod needs;
 mod openapi;
@@ -49,6 +49,7 @@ mod workflow;
 mod workspace;
 
 pub use agent::{AgentSection, CONCURRENCY_DEFAULT};
+pub use builtin::{BuiltinCapabilities, EmbeddingModels};
 pub use capability::CapabilitySection;
 pub use chat::ChatSection;
 pub use check::values::check_name;
@@ -67,7 +68,6 @@ pub use lock::{ComponentLock, LockedComponent, REGISTRY_SCHEME};
 pub use manes_policy::did_you_mean;
 pub use memory::MemorySection;
 pub use model::{CloudAuth, LOCAL_CONCURRENCY, ModelPrice, ModelSection};
-pub use native::{EmbeddingModels, NativeCapabilities};
 pub use nats::{NatsFormat, NatsInput, NatsOutput, NatsSection, NatsStart, PassedHeader};
 pub use openapi::{ApiFiles, OpenApiSection};
 pub use outside::{OutsideSection, outside_name};

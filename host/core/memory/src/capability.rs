@@ -12,7 +12,7 @@ use manes_engine::interface::{WitError, parse_wit};
 use manes_engine::journal::{AttemptContext, MemoryChange, Merge};
 use manes_engine::provider::embedding::Embedder;
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    BoxFuture, BuiltinCapability, BuiltinInterfaces, GuestContext, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
 };
 use manes_format::value::Value;
@@ -50,8 +50,8 @@ pub fn capability(
     memory: Arc<Memory>,
     model: Option<Arc<dyn Embedder>>,
     is_divided: bool,
-) -> Result<NativeCapability, WitError> {
-    let interfaces = NativeInterfaces::from(parse_wit(WIT)?);
+) -> Result<BuiltinCapability, WitError> {
+    let interfaces = BuiltinInterfaces::from(parse_wit(WIT)?);
     let meaning = model.map(|model| Arc::new(Meaning::new(model)));
     let priced = meaning.clone();
     let create = move |guest: &GuestContext, interfaces| MemoryInstance {
@@ -62,7 +62,7 @@ pub fn capability(
         is_divided,
     };
     // The ledger can delay a call, if another attempt commits its changes.
-    let capability = NativeCapability::new(NAME, interfaces, create)
+    let capability = BuiltinCapability::new(NAME, interfaces, create)
         .with_own_deadline()
         .only_on_leader();
     let Some(meaning) = priced else {
@@ -84,7 +84,7 @@ fn embedded(words: &str) -> Option<&str> {
 
 #[derive(Debug)]
 struct MemoryInstance {
-    interfaces: NativeInterfaces,
+    interfaces: BuiltinInterfaces,
     memory: Arc<Memory>,
     meaning: Option<Arc<Meaning>>,
     guest: GuestContext,

@@ -333,6 +333,7 @@ impl Drop for RunningAttempt {
 ///
 /// # Errors
 /// Returns [`ActivationError`] if the end could not be recorded.
+#[expect(clippy::too_many_lines, reason = "split it before it grows")]
 pub async fn execute(
     system: &System,
     records: Arc<dyn RecordSink>,

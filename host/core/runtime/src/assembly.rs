@@ -66,11 +66,11 @@ impl Parts {
 /// The provider of all tools of these capabilities. The functions of a component are tools only if it `is_named`.
 pub(crate) fn tools(
     components: impl IntoIterator<Item = Arc<ComponentCapability>>,
-    native: &[Arc<dyn ProviderFactory>],
+    builtin: &[Arc<dyn ProviderFactory>],
     is_named: impl Fn(&str) -> bool,
 ) -> Result<Arc<ToolCapability>, WitError> {
     let mut servers = component_servers(components, is_named)?;
-    servers.extend_from_slice(native);
+    servers.extend_from_slice(builtin);
     ToolCapability::new(servers).map(Arc::new)
 }
 

@@ -8,6 +8,7 @@ pub mod activation;
 mod assembly;
 pub mod attempt_record;
 mod behavior;
+mod builtin;
 pub mod catalog;
 pub mod comparisons;
 pub mod exported_flow;
@@ -15,7 +16,6 @@ pub mod grants;
 pub mod host;
 #[cfg(test)]
 mod ledger_builder;
-mod native;
 pub mod page;
 mod people;
 pub mod proof;

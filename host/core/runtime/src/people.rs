@@ -3,9 +3,9 @@
 //! The policy demands the approval of the group for each call of such a tool. So the tool itself only returns its
 //! arguments, which the people may have changed.
 
-use crate::manifest::{Manifest, NativeCapabilities};
+use crate::manifest::{BuiltinCapabilities, Manifest};
 use manes_engine::interface::WitError;
-use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
+use manes_engine::provider::{BoxFuture, BuiltinCapability, ProviderFactory};
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolOutput, ToolSource, reading_tools, tool_server,
 };
@@ -21,7 +21,7 @@ const NAME: &str = "people";
 #[derive(Debug)]
 pub(crate) struct PeopleFactory;
 
-impl NativeCapabilities for PeopleFactory {
+impl BuiltinCapabilities for PeopleFactory {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,
@@ -33,7 +33,7 @@ impl NativeCapabilities for PeopleFactory {
     }
 }
 
-fn capability(manifest: &Manifest) -> Result<NativeCapability, WitError> {
+fn capability(manifest: &Manifest) -> Result<BuiltinCapability, WitError> {
     let groups: Vec<String> = manifest.people.keys().cloned().collect();
     Ok(tool_server(NAME, Groups(groups.clone()))?
         .with_version(&groups.join(" "))

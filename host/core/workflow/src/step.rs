@@ -427,6 +427,7 @@ impl Workflow {
     ///
     /// # Errors
     /// The first mistake, with the index of its step if it belongs to one.
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     pub fn check_steps(&self) -> Result<(), (Option<usize>, String)> {
         if self.steps.is_empty() {
             return Err((

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, anyhow, bail, ensure};
 use manes_engine::interface::{InterfaceFunction, parse_wit};
 use manes_engine::provider::{
-    BoxFuture, NativeCapability, Provider, ProviderAnswer, ProviderCall, ProviderFailure,
+    BoxFuture, BuiltinCapability, Provider, ProviderAnswer, ProviderCall, ProviderFailure,
 };
 use manes_format::value::{Shape, Value};
 use manes_policy::classifier::Effect;
@@ -129,12 +129,12 @@ impl Capability {
         self
     }
 
-    pub(crate) fn into_provider(self) -> anyhow::Result<NativeCapability> {
+    pub(crate) fn into_provider(self) -> anyhow::Result<BuiltinCapability> {
         let context = format!("cannot use the capability {}", self.name);
         self.bind().context(context)
     }
 
-    fn bind(self) -> anyhow::Result<NativeCapability> {
+    fn bind(self) -> anyhow::Result<BuiltinCapability> {
         let mut interfaces = parse_wit(&self.wit)?;
         let effects = EffectClaims::new(
             self.functions
@@ -183,7 +183,7 @@ impl Capability {
             }
         }
         let (functions, runtime) = (Arc::new(bound), Handle::current());
-        let capability = NativeCapability::new(&self.name, interfaces.into(), move |guest, _| {
+        let capability = BuiltinCapability::new(&self.name, interfaces.into(), move |guest, _| {
             let attempt = guest.journal.subject();
             let caller = Call {
                 agent: attempt.agent.clone(),

@@ -88,8 +88,8 @@ const fn code(error: &HostError) -> ErrorCode {
         | HostError::Read { .. } => ErrorCode::Refused,
         HostError::Load { .. }
         | HostError::Ambiguous { .. }
-        | HostError::NativeName { .. }
-        | HostError::Native(_)
+        | HostError::BuiltinName { .. }
+        | HostError::Other(_)
         | HostError::CircularDependency { .. }
         | HostError::NotImported { .. }
         | HostError::UnknownFunction { .. }

@@ -6,7 +6,7 @@ use manes_mcp::{AcceptedTools, McpFactory};
 use manes_openapi::{OpenApiFactory, Operation, Spec};
 use manes_policy::grants::Catalog;
 use manes_runtime::host::PreparedManifest;
-use manes_runtime::manifest::{Manifest, NativeCapabilities};
+use manes_runtime::manifest::{BuiltinCapabilities, Manifest};
 use manes_skills::SkillsFactory;
 use manes_system::os;
 use std::path::Path;
@@ -41,7 +41,7 @@ impl Services {
     }
 
     #[must_use]
-    pub fn all(&self) -> Vec<Arc<dyn NativeCapabilities>> {
+    pub fn all(&self) -> Vec<Arc<dyn BuiltinCapabilities>> {
         vec![
             self.models.clone(),
             self.mcp.clone(),
@@ -56,7 +56,7 @@ impl Services {
     pub fn add_to(&self, prepared: PreparedManifest) -> PreparedManifest {
         self.all().into_iter().fold(
             prepared.with_embedders(Arc::new(EmbedderFactory)),
-            PreparedManifest::with_native,
+            PreparedManifest::with_builtin,
         )
     }
 

@@ -310,7 +310,7 @@ async fn start(
     Ok(host)
 }
 
-/// The providers of every host that this program starts. Add native capabilities here, with
+/// The providers of every host that this program starts. Add built-in capabilities here, with
 /// [`HostProviders::with_capability`].
 pub(crate) fn providers(wasm: &WasmEngine) -> Arc<HostProviders> {
     Arc::new(host_providers(wasm))

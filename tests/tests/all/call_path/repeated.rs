@@ -51,7 +51,7 @@ impl ProviderFactory for Speaker {
         &self.effects
     }
     fn identity(&self) -> ProviderIdentity {
-        ProviderIdentity::native("speaker", "1")
+        ProviderIdentity::builtin("speaker", "1")
     }
     fn instantiate<'a>(
         &'a self,
@@ -84,7 +84,7 @@ async fn a_long_conversation_is_stored_once_and_replays() -> Result<()> {
     let host = TestHost::script()
         .grant_capability("fixture:echo/relay")
         .limits("call_kib = 8192, memory_mib = 256, deadline_ms = 600000")
-        .native(Arc::new(Speaker::new()?))
+        .builtin(Arc::new(Speaker::new()?))
         .start_memory()
         .await?;
     let flow = host

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use manes_engine::provider::HostProviders;
 use manes_format::ids::{hash, hex};
 use manes_runtime::host::{Host, PreparedManifest};
-use manes_runtime::manifest::{Manifest, NativeCapabilities};
+use manes_runtime::manifest::{BuiltinCapabilities, Manifest};
 use manes_runtime::workers::{Worker, WorkerEnd};
 use manes_system::System;
 use manes_tests::Seed;
@@ -41,7 +41,7 @@ struct Process {
     number: usize,
     system: System,
     providers: Arc<HostProviders>,
-    services: Arc<dyn NativeCapabilities>,
+    services: Arc<dyn BuiltinCapabilities>,
     worker: Arc<Worker>,
     leave: watch::Sender<bool>,
     working: Option<JoinHandle<WorkerEnd>>,
@@ -214,7 +214,7 @@ impl Cluster {
             .project
             .prepared
             .clone()
-            .with_native(process.services.clone())
+            .with_builtin(process.services.clone())
             .with_providers(process.providers.clone());
         let host = process.runtime.block_on(async {
             let system = process.system.clone();

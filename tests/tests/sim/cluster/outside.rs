@@ -4,7 +4,7 @@ use super::takeovers::{RECORDED_MS, Takeovers};
 use anyhow::{Result, ensure};
 use manes_engine::interface::{offer_started, parse_wit};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    BoxFuture, BuiltinCapability, BuiltinInterfaces, GuestContext, Provider, ProviderAnswer,
     ProviderCall, ProviderFactory,
 };
 use manes_engine::providers::toolbox;
@@ -13,7 +13,7 @@ use manes_engine::shared::spending::{CallCost, CostRange};
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
-use manes_runtime::manifest::{Manifest, NativeCapabilities};
+use manes_runtime::manifest::{BuiltinCapabilities, Manifest};
 use manes_tests::Seed;
 use manes_tests::sim::Machine;
 use serde_json::json;
@@ -139,8 +139,8 @@ impl Outside {
         &self,
         process: usize,
         machine: &Machine,
-    ) -> Result<Arc<dyn NativeCapabilities>> {
-        let native = |name, section, interfaces: BTreeMap<_, _>| {
+    ) -> Result<Arc<dyn BuiltinCapabilities>> {
+        let builtin = |name, section, interfaces: BTreeMap<_, _>| {
             let (outside, machine) = (self.clone(), machine.clone());
             let create = move |_: &GuestContext, interfaces| Instance {
                 outside: outside.clone(),
@@ -149,7 +149,7 @@ impl Outside {
                 interfaces,
             };
             let limit = u32::try_from(LIMIT).expect("a small number");
-            NativeCapability::new(name, interfaces.into(), create).with_gate(Gate::new(
+            BuiltinCapability::new(name, interfaces.into(), create).with_gate(Gate::new(
                 section,
                 limit,
                 Duration::MAX,
@@ -157,14 +157,14 @@ impl Outside {
         };
         let mut model = parse_wit(include_str!("../../../../wit/llm/llm.wit"))?;
         offer_started(&mut model);
-        let model = native("llm", "model.default", model).with_cost(|_| CostRange {
+        let model = builtin("llm", "model.default", model).with_cost(|_| CostRange {
             needed: cost(NEEDED),
             most: cost(MOST),
             is_optional: false,
         });
         let claims = EffectClaims::new([("toolbox.rate", Effect::Read)])
             .with_idempotent(["note".to_owned()]);
-        let bank = native("bank", "mcp.bank", toolbox()?).with_effects(claims);
+        let bank = builtin("bank", "mcp.bank", toolbox()?).with_effects(claims);
         Ok(Arc::new(Services(vec![Arc::new(model), Arc::new(bank)])))
     }
 }
@@ -179,7 +179,7 @@ const fn cost(tokens: u64) -> CallCost {
 #[derive(Debug)]
 struct Services(Vec<Arc<dyn ProviderFactory>>);
 
-impl NativeCapabilities for Services {
+impl BuiltinCapabilities for Services {
     fn create<'a>(
         &'a self,
         _: &'a Manifest,
@@ -194,7 +194,7 @@ struct Instance {
     outside: Outside,
     machine: Machine,
     process: usize,
-    interfaces: NativeInterfaces,
+    interfaces: BuiltinInterfaces,
 }
 
 /// Ends the call at this place of the history when it is dropped.

@@ -15,6 +15,7 @@ pub(crate) struct Destination {
 
 impl Service {
     /// Reads variables and files, but asks no server. `folder` contains the manifest.
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     pub(crate) async fn destination(
         &self,
         section: &ModelSection,

@@ -4,16 +4,16 @@
 mod cells;
 #[cfg(target_os = "linux")]
 mod filter;
-#[cfg_attr(target_os = "linux", path = "linux.rs")]
-#[cfg_attr(not(target_os = "linux"), path = "refused.rs")]
-mod native;
 #[cfg(target_os = "linux")]
 mod needs;
+#[cfg_attr(target_os = "linux", path = "linux.rs")]
+#[cfg_attr(not(target_os = "linux"), path = "refused.rs")]
+mod platform;
 
 #[cfg(not(target_os = "linux"))]
-pub use native::{Cells, check_addresses, environment, method, run_cell};
-pub(crate) use native::{Confined, limit_memory};
-pub use native::{Confinement, confine_to_pipes};
+pub use platform::{Cells, check_addresses, environment, method, run_cell};
+pub(crate) use platform::{Confined, limit_memory};
+pub use platform::{Confinement, confine_to_pipes};
 #[cfg(target_os = "linux")]
 pub use {
     cells::{Cells, check_addresses, method, run_cell},

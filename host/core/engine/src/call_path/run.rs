@@ -192,8 +192,8 @@ impl CallPath {
         let id = record.started.map_or(0, |mark| mark.id);
         let is_at_endpoint = call.request.pass.is_some();
         let bytes = record.args.len();
-        let is_native = is_at_endpoint || record.provider == WASI;
-        if !is_native {
+        let is_builtin = is_at_endpoint || record.provider == WASI;
+        if !is_builtin {
             self.absence.end(&self.journal).await;
         }
         let Some(provider) = self.providers.share(record).await else {
@@ -207,7 +207,7 @@ impl CallPath {
         };
         // A component cannot be entered again after it was stopped.
         let may_stop =
-            is_native && !is_effect(&record.function, record.effect, &call.announced.facts);
+            is_builtin && !is_effect(&record.function, record.effect, &call.announced.facts);
         let news = self.open.sender();
         call.request.pieces = Some(PieceSender::new(move |piece| {
             drop(news.send((id, CallNews::Piece(piece))))
@@ -230,15 +230,15 @@ impl CallPath {
             attempt.shared.slot.clone(),
             self.providers.guest().host.quotas.clone(),
         );
-        if !is_native {
+        if !is_builtin {
             slot.add_guest();
         }
         attempt.background.add(async move {
-            let result = match is_native {
+            let result = match is_builtin {
                 true => running.await,
                 false => quotas.turns.attempt(&agent).run(running).await,
             };
-            if !is_native {
+            if !is_builtin {
                 slot.leave(WaitEnd::Other);
             }
             let result = result.and_then(|outcome| {

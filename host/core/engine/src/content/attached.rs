@@ -11,7 +11,7 @@ const ENDING_BYTES_MAX: usize = 8;
 /// How ZIP archives, the older files of Office, and RTF begin in Base64.
 const DOCUMENTS: [&str; 3] = ["UEsDB", "0M8R4KGx", "e1xydG"];
 /// The same for files that providers read themselves.
-const NATIVE: [(&str, &str); 3] = [
+const FOR_PROVIDERS: [(&str, &str); 3] = [
     ("JVBERi", "application/pdf"),
     ("iVBORw0K", "image/png"),
     ("/9j/", "image/jpeg"),
@@ -56,10 +56,10 @@ impl Picture {
     /// The type with which it goes to a provider.
     #[must_use]
     pub fn real_type(&self) -> &str {
-        let native = NATIVE
+        let known = FOR_PROVIDERS
             .iter()
             .find(|(start, _)| self.data.starts_with(start));
-        native.map_or(&self.media_type, |(_, kind)| kind)
+        known.map_or(&self.media_type, |(_, kind)| kind)
     }
 
     /// `None` if the Base64 is invalid.
@@ -68,7 +68,7 @@ impl Picture {
         STANDARD.decode(&self.data).ok()
     }
 
-    fn is_native(&self) -> bool {
+    fn is_for_providers(&self) -> bool {
         let kind = self.real_type();
         !is_text_type(kind)
             && ["image/", "audio/", "application/pdf"]
@@ -79,7 +79,7 @@ impl Picture {
     /// Its content, if that is a text in UTF-8.
     #[must_use]
     pub fn plain_text(&self) -> Option<String> {
-        (!self.is_native()).then_some(())?;
+        (!self.is_for_providers()).then_some(())?;
         let text = String::from_utf8(self.bytes()?).ok()?;
         // A page that extracts text can leave a few zeros in it. UTF-16 has many.
         let zeros_max = if is_text_type(&self.media_type) {
@@ -95,7 +95,7 @@ impl Picture {
     #[must_use]
     pub fn needs_reader(&self) -> bool {
         // Browsers take TypeScript for a film, so a film can still be a plain text.
-        let is_medium = self.is_native() || self.media_type.starts_with("video/");
+        let is_medium = self.is_for_providers() || self.media_type.starts_with("video/");
         DOCUMENTS.iter().any(|start| self.data.starts_with(start))
             || (!is_medium && (self.text_format().is_some() || self.plain_text().is_none()))
     }

@@ -33,7 +33,7 @@ pub struct Interface {
     pub resources: Vec<(String, String)>,
     /// The full names of the resources that it defines itself.
     pub defines: Vec<String>,
-    /// The second type of each function that a native provider serves in two forms.
+    /// The second type of each function that a built-in provider serves in two forms.
     pub variants: BTreeMap<String, FunctionType>,
 }
 

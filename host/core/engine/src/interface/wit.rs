@@ -1,4 +1,4 @@
-//! Reads interfaces from WIT text, for native providers.
+//! Reads interfaces from WIT text, for built-in providers.
 
 use super::{Interface, InterfaceFunction};
 use manes_format::value::{FunctionType, Shape};
@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use thiserror::Error;
 use wit_parser::{Function, Handle, InterfaceId, Resolve, Type, TypeDefKind};
 
-/// WIT text that a native provider cannot implement.
+/// WIT text that a built-in provider cannot implement.
 #[derive(Debug, Error)]
-#[error("invalid WIT for a native provider: {0}")]
+#[error("invalid WIT for a built-in provider: {0}")]
 pub struct WitError(String);
 
 /// The package that others may use.

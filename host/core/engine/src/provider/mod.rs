@@ -1,17 +1,17 @@
 //! The interface between the call path and the code that implements an imported interface.
 //!
 //! Every provider implements [`ProviderFactory`]: the base world, WASI, capability components, the
-//! stubs of a test, and native capabilities. A host knows its providers only through this trait. To
-//! add a native capability, implement the trait and pass it to [`HostProviders::with_capability`].
+//! stubs of a test, and built-in capabilities. A host knows its providers only through this trait. To
+//! add a built-in capability, implement the trait and pass it to [`HostProviders::with_capability`].
 //!
 //! A provider does not record, check or limit anything. The call path has done that before it calls
 //! the provider.
 
+mod builtin;
 mod command;
 pub mod embedding;
 mod environment;
 mod folders;
-mod native;
 pub mod past;
 pub mod per_user;
 pub mod process;
@@ -21,10 +21,10 @@ pub(crate) mod secrets;
 mod set;
 pub mod user_secret;
 
+pub use builtin::{BuiltinCapability, BuiltinInterfaces};
 pub use command::CommandRun;
 pub use environment::{ComponentConfig, GuestContext, GuestEnvironment, GuestOutput};
 pub use folders::{FolderError, FolderLocation, GrantedFolder, GrantedFolders};
-pub use native::{NativeCapability, NativeInterfaces};
 pub use secrets::{SendableSecret, SendableSecrets, SendableValue, spellings};
 pub use set::{HostProviders, ProviderSet};
 
@@ -263,9 +263,9 @@ pub struct ProviderIdentity {
 }
 
 impl ProviderIdentity {
-    /// The identity of native code. `version` must change with the meaning of its answers.
+    /// The identity of the host's own code. `version` must change with the meaning of its answers.
     #[must_use]
-    pub fn native(name: &str, version: &str) -> Self {
+    pub fn builtin(name: &str, version: &str) -> Self {
         Self {
             version: Digest(manes_format::ids::hash(
                 "provider",

@@ -155,6 +155,7 @@ impl SendableSecrets {
     ///
     /// # Errors
     /// The guest may not send one of them with this request.
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     pub(crate) fn reveal<B>(
         &self,
         request: &mut http::Request<B>,

@@ -35,7 +35,7 @@ pub struct HostProviders {
     pub wasi: Arc<dyn ProviderFactory>,
     /// The HTTP requests that guests start.
     pub requests: Arc<dyn ProviderFactory>,
-    /// Native capabilities. Agents need a grant for them, as for capability components.
+    /// Built-in capabilities. Agents need a grant for them, as for capability components.
     pub capabilities: Vec<Arc<dyn ProviderFactory>>,
     /// The quotas that all guests of this host share.
     pub quotas: Quotas,
@@ -48,7 +48,7 @@ pub struct HostProviders {
 }
 
 impl HostProviders {
-    /// Adds a native capability.
+    /// Adds a built-in capability.
     #[must_use]
     pub fn with_capability(mut self, capability: Arc<dyn ProviderFactory>) -> Self {
         self.capabilities.push(capability);

@@ -9,7 +9,7 @@ use crate::content::tool_result;
 use crate::interface::WitError;
 use crate::limits::FUEL_PER_SECOND;
 use crate::provider::{
-    BoxFuture, GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall,
+    BoxFuture, BuiltinCapability, GuestContext, Provider, ProviderAnswer, ProviderCall,
     ProviderFailure,
 };
 use manes_format::value::Value;
@@ -42,7 +42,7 @@ struct Interpreter {
 /// The server for these interpreters, by language.
 pub(super) fn server(
     interpreters: BTreeMap<String, Arc<ComponentCapability>>,
-) -> Result<NativeCapability, WitError> {
+) -> Result<BuiltinCapability, WitError> {
     let interpreter = |(language, toolbox)| {
         (
             language,
@@ -61,7 +61,7 @@ pub(super) fn server(
         spent: None,
     };
     // The version leaves out the interpreters. So an approval outlives an upgrade, as long as the snippet makes the same requests.
-    Ok(NativeCapability::new(SERVER, toolbox()?.into(), create)
+    Ok(BuiltinCapability::new(SERVER, toolbox()?.into(), create)
         .with_effects(EffectClaims::new([("toolbox.*", Effect::Read)])))
 }
 

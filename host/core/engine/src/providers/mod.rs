@@ -34,7 +34,7 @@ use crate::provider::{HostProviders, SendableSecrets};
 use crate::sandbox::engine::WasmEngine;
 use std::sync::Arc;
 
-/// The providers of a host without native capabilities.
+/// The providers of a host without built-in capabilities.
 #[must_use]
 pub fn host_providers(wasm: &WasmEngine) -> HostProviders {
     HostProviders {

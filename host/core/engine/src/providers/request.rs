@@ -8,7 +8,7 @@ use crate::limits::HTTP_FIELDS_BYTES_MAX;
 use crate::provider::secrets::UserTokens;
 use crate::provider::user_secret::NoCredential;
 use crate::provider::{
-    GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI,
+    BuiltinCapability, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI,
 };
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -24,8 +24,8 @@ use wasmtime_wasi_http::{DEFAULT_FORBIDDEN_HEADERS, Error, RequestOptions, WasiB
 const QUOTA_STEP_BYTES: usize = 256 << 10;
 
 /// The provider of started requests. In the records it has the name of WASI, which also sends all other requests.
-pub(super) fn provider() -> NativeCapability {
-    NativeCapability::new(WASI, BTreeMap::new().into(), |guest, _| {
+pub(super) fn provider() -> BuiltinCapability {
+    BuiltinCapability::new(WASI, BTreeMap::new().into(), |guest, _| {
         Requests(guest.clone())
     })
 }

@@ -139,7 +139,7 @@ impl ProviderFactory for StubbedProvider {
 
     fn identity(&self) -> ProviderIdentity {
         self.real.as_ref().map_or_else(
-            || ProviderIdentity::native(NONE, ""),
+            || ProviderIdentity::builtin(NONE, ""),
             |real| real.identity(),
         )
     }

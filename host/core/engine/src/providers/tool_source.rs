@@ -8,7 +8,7 @@ use crate::interface::WitError;
 use crate::provider::per_user::ActingUser;
 use crate::provider::user_secret::NoCredential;
 use crate::provider::{
-    BoxFuture, GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall,
+    BoxFuture, BuiltinCapability, GuestContext, Provider, ProviderAnswer, ProviderCall,
     ProviderFailure,
 };
 use crate::recorded::ends::{MAY_HAVE_WRITTEN, NOT_MADE};
@@ -128,14 +128,14 @@ impl From<Result<ToolOutput, ToolError>> for ToolAnswer {
 ///
 /// # Errors
 /// The contract of Manes cannot be read.
-pub fn tool_server(name: &str, source: impl ToolSource) -> Result<NativeCapability, WitError> {
+pub fn tool_server(name: &str, source: impl ToolSource) -> Result<BuiltinCapability, WitError> {
     let listed = source.list();
     let tools: Arc<[Value]> = listed
         .iter()
         .map(|tool| tool_result::tool(&tool.name, &tool.description, &tool.parameters))
         .collect();
     let source = Arc::new(source);
-    let server = NativeCapability::new(name, toolbox()?.into(), move |guest, _| {
+    let server = BuiltinCapability::new(name, toolbox()?.into(), move |guest, _| {
         Arc::new(SourceInstance {
             source: source.clone(),
             tools: tools.clone(),

@@ -10,7 +10,7 @@ use crate::content::tool_schema;
 use crate::content::{own, snippet, tool_result};
 use crate::interface::{Interface, InterfaceFunction, WitError, parse_wit};
 use crate::provider::{
-    GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
+    BuiltinCapability, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, ProviderIdentity,
 };
 use crate::scheduling::gate::Gate;
@@ -103,8 +103,8 @@ fn is_visible(rules: &[Rule], server: &dyn ProviderFactory) -> bool {
     let any = server as &dyn Any;
     let needs_name = any.is::<FunctionToolbox>()
         || any
-            .downcast_ref::<NativeCapability>()
-            .is_some_and(|native| native.is_only_by_name);
+            .downcast_ref::<BuiltinCapability>()
+            .is_some_and(|builtin| builtin.is_only_by_name);
     !needs_name || names_server(rules, server.name())
 }
 

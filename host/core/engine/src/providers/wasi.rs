@@ -206,7 +206,7 @@ impl ProviderFactory for WasiBridge {
     }
 
     fn identity(&self) -> ProviderIdentity {
-        ProviderIdentity::native(WASI, env!("CARGO_PKG_VERSION"))
+        ProviderIdentity::builtin(WASI, env!("CARGO_PKG_VERSION"))
     }
 
     fn instantiate<'a>(

@@ -73,7 +73,7 @@ pub enum CapabilityGrantError {
     },
     /// The host itself provides this interface, and other grants allow it.
     #[error("{text:?} is not a capability: {instead}")]
-    Native {
+    Builtin {
         /// The text.
         text: String,
         /// How to grant the interface.
@@ -199,13 +199,13 @@ impl FromStr for CapabilityGrant {
             });
         }
         if function.is_some() && unversioned(text) == SCHEDULES {
-            return Err(CapabilityGrantError::Native {
+            return Err(CapabilityGrantError::Builtin {
                 text: whole.to_owned(),
                 instead: "grant schedules as a whole",
             });
         }
-        if let Some(instead) = native_grant_hint(text) {
-            return Err(CapabilityGrantError::Native {
+        if let Some(instead) = builtin_grant_hint(text) {
+            return Err(CapabilityGrantError::Builtin {
                 text: text.to_owned(),
                 instead,
             });
@@ -245,7 +245,7 @@ fn is_interface(text: &str) -> bool {
 }
 
 /// How to grant an interface that the host itself provides; `None` for all other interfaces.
-fn native_grant_hint(text: &str) -> Option<&'static str> {
+fn builtin_grant_hint(text: &str) -> Option<&'static str> {
     if text.starts_with("manes:llm/") {
         return Some("grant models = [\"default\"]");
     }

@@ -37,12 +37,12 @@ pub(crate) fn continued(old: &Deployment, active: &Deployment) -> Option<Deploym
             false => active.capabilities.get(interface)?,
         };
         // The deployment record pins the components that serve the agent.
-        let is_native = before
+        let is_builtin = before
             .identity()
             .component
             .or(now.identity().component)
             .is_none();
-        (is_native || before.identity().version == now.identity().version)
+        (is_builtin || before.identity().version == now.identity().version)
             .then(|| (interface.clone(), now.clone()))
     };
     let env = active

@@ -151,13 +151,13 @@ impl Host {
                 .senders
                 .of(user(submission), &submission.submitter);
             let one = sender.lock_owned().await;
-            let (native, file) = (self.native.clone(), file.clone());
+            let (builtin, file) = (self.builtin.clone(), file.clone());
             // A reader goes on if its client disconnects, so it keeps the sender's lock.
             let reader = tokio::spawn(async move {
                 let _one = one;
-                let reading = native
+                let reading = builtin
                     .iter()
-                    .find_map(|native| native.read_attachment(&file));
+                    .find_map(|builtin| builtin.read_attachment(&file));
                 match reading {
                     Some(reading) => reading.await,
                     None => Ok(None),

@@ -80,6 +80,7 @@ impl Host {
     ///
     /// # Errors
     /// As for [`Host::submit`], or [`HostError::Edit`].
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     pub async fn submit_turn(
         &self,
         mut submission: Submission,

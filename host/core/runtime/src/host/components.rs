@@ -128,7 +128,7 @@ impl Host {
         stored: Option<&Digest>,
     ) -> Result<Arc<CompiledComponent>, HostError> {
         let missing = || {
-            HostError::Native(format!(
+            HostError::Other(format!(
                 "the ledger does not contain the component of {}",
                 source.name
             ))

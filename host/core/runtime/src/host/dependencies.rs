@@ -32,11 +32,11 @@ impl GrantedComponent<'_> {
     }
 }
 
-/// A capability component or a native capability, with the interfaces that it provides.
+/// A capability component or a built-in capability, with the interfaces that it provides.
 #[derive(Clone, Copy)]
 struct Exporter<'a> {
     name: &'a str,
-    is_native: bool,
+    is_builtin: bool,
     interfaces: &'a BTreeMap<String, Interface>,
 }
 
@@ -59,22 +59,22 @@ pub(super) struct DependencyGraph {
 /// different type, or capabilities that wait for each other. Of two capabilities with the same
 /// interface, the host does not choose one, because the choice would depend on their names.
 pub(super) fn resolve(
-    native: &[Arc<dyn ProviderFactory>],
+    builtin: &[Arc<dyn ProviderFactory>],
     capabilities: &[GrantedComponent<'_>],
     agents: &[GrantedComponent<'_>],
 ) -> Result<DependencyGraph, HostError> {
-    check_native_names(native, capabilities, agents)?;
+    check_builtin_names(builtin, capabilities, agents)?;
     let components = capabilities.iter().map(|part| Exporter {
         name: part.name,
-        is_native: false,
+        is_builtin: false,
         interfaces: &part.loaded.exports,
     });
-    let natives = native.iter().map(|provider| Exporter {
+    let builtins = builtin.iter().map(|provider| Exporter {
         name: provider.name(),
-        is_native: true,
+        is_builtin: true,
         interfaces: provider.interfaces(),
     });
-    let all: Vec<Exporter<'_>> = components.chain(natives).collect();
+    let all: Vec<Exporter<'_>> = components.chain(builtins).collect();
     let mut wanted = BTreeMap::new();
     for part in capabilities.iter().chain(agents) {
         check_imported(part)?;
@@ -88,8 +88,8 @@ pub(super) fn resolve(
                 .all(|by| by.as_deref().is_some_and(|by| ready.contains(by)))
         })
     };
-    // Native capabilities need nothing.
-    let mut ready: BTreeSet<&str> = native.iter().map(|provider| provider.name()).collect();
+    // Built-in capabilities need nothing.
+    let mut ready: BTreeSet<&str> = builtin.iter().map(|provider| provider.name()).collect();
     loop {
         let left = capabilities
             .iter()
@@ -128,10 +128,10 @@ pub(super) fn resolve(
     Ok(dependencies)
 }
 
-/// Checks the names of native capabilities. They follow the rules of the manifest, and no other part
+/// Checks the names of built-in capabilities. They follow the rules of the manifest, and no other part
 /// may have the same name, because calls are routed by name.
-fn check_native_names(
-    native: &[Arc<dyn ProviderFactory>],
+fn check_builtin_names(
+    builtin: &[Arc<dyn ProviderFactory>],
     capabilities: &[GrantedComponent<'_>],
     agents: &[GrantedComponent<'_>],
 ) -> Result<(), HostError> {
@@ -140,8 +140,8 @@ fn check_native_names(
         .chain(agents)
         .map(|part| part.name)
         .collect();
-    for name in native.iter().map(|provider| provider.name()) {
-        let invalid = |reason: String| HostError::NativeName {
+    for name in builtin.iter().map(|provider| provider.name()) {
+        let invalid = |reason: String| HostError::BuiltinName {
             name: name.to_owned(),
             reason,
         };
@@ -164,12 +164,12 @@ fn exporters(
     for id in part.granted_imports() {
         let exports =
             |other: &&Exporter<'_>| other.name != part.name && other.interfaces.contains_key(&id);
-        // A component of the manifest takes the place of a native capability.
-        let has_component = all.iter().filter(exports).any(|other| !other.is_native);
+        // A component of the manifest takes the place of a built-in capability.
+        let has_component = all.iter().filter(exports).any(|other| !other.is_builtin);
         let mut exporters = all
             .iter()
             .filter(exports)
-            .filter(|other| !(has_component && other.is_native));
+            .filter(|other| !(has_component && other.is_builtin));
         let provider = exporters.next();
         if let (Some(one), Some(other)) = (provider, exporters.next()) {
             return Err(HostError::Ambiguous {

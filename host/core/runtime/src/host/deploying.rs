@@ -46,8 +46,8 @@ pub(super) struct DeploymentPlan {
     pub(super) components: LoadedComponents,
     dependencies: DependencyGraph,
     capabilities: BTreeMap<String, Arc<ComponentCapability>>,
-    /// The native capabilities for this manifest.
-    pub(super) native: Vec<Arc<dyn ProviderFactory>>,
+    /// The built-in capabilities for this manifest.
+    pub(super) builtin: Vec<Arc<dyn ProviderFactory>>,
     claims: HashMap<Digest, EffectClaims>,
     pub(super) tools: HashMap<Digest, Arc<Functions>>,
     pub(super) catalog: Catalog,
@@ -137,7 +137,7 @@ impl Host {
             .iter()
             .map(|(name, section)| (name.clone(), manifest.agent_grants(section)))
             .collect();
-        let mut native = self.context.providers.capabilities.clone();
+        let mut builtin = self.context.providers.capabilities.clone();
         let mut agents = Vec::from_iter(components.agents.values());
         agents.dedup_by_key(|component| component.digest);
         let imports = agents
@@ -151,17 +151,17 @@ impl Host {
             .chain(of_capabilities.filter(|import| import.name.starts_with("wasi:")))
             .map(|import| unversioned(&import.id()).to_owned())
             .collect();
-        for source in &self.native {
+        for source in &self.builtin {
             let created = source.create(&manifest, &imports).await;
-            native.extend(created.map_err(HostError::Native)?);
+            builtin.extend(created.map_err(HostError::Other)?);
         }
         let uses_tools = imports.contains(TOOLS);
         if uses_tools {
             // Its servers are added when all capabilities are planned.
-            native.push(Arc::new(ToolCapability::new(Vec::new())?));
+            builtin.push(Arc::new(ToolCapability::new(Vec::new())?));
         }
         let mut dependencies = resolve(
-            &native,
+            &builtin,
             &parts(&manifest, &components.capabilities, &capability_grants),
             &parts(&manifest, &components.agents, &agent_grants),
         )?;
@@ -186,7 +186,7 @@ impl Host {
             components,
             dependencies,
             capabilities: BTreeMap::new(),
-            native,
+            builtin,
             claims: registry.claims.clone(),
             tools: registry.tools.clone(),
             catalog: self.stubbed_tools.clone(),
@@ -203,12 +203,12 @@ impl Host {
             }
         }
         if uses_tools {
-            plan.native.pop();
+            plan.builtin.pop();
             let components = plan.capabilities.values().cloned();
-            let tools = assembly::tools(components, &plan.native, |name| {
+            let tools = assembly::tools(components, &plan.builtin, |name| {
                 plan.manifest.names_server(name)
             })?;
-            plan.native.push(tools);
+            plan.builtin.push(tools);
         }
         Box::pin(self.list_component_tools(&mut plan)).await;
         for (name, grants) in agent_grants {
@@ -324,7 +324,7 @@ impl Host {
         let native =
             assembly::add_own_tools(&mut capabilities, agent, runs_outside.then_some(machine))
                 .and_then(|()| assembly::native_host(agent, Some(machine), purpose))
-                .map_err(|why| HostError::Native(format!("[agent.{name}]: {why}")))?;
+                .map_err(|why| HostError::Other(format!("[agent.{name}]: {why}")))?;
         let limits = section.limits_for(loaded.bytes);
         let results = plan.results.published_with(grants);
         let settings = DeploymentSettings::of_agent(section, limits, results, &manifest);
@@ -359,12 +359,12 @@ impl Host {
     fn providers(plan: &DeploymentPlan, name: &str) -> Capabilities {
         let mut capabilities = Capabilities::new();
         for (interface, provider) in plan.dependencies.providers.get(name).into_iter().flatten() {
-            let native = &plan.native;
+            let builtin = &plan.builtin;
             let found: Option<Arc<dyn ProviderFactory>> = match plan.capabilities.get(provider) {
                 Some(component) => Some(component.clone()),
-                None => native
+                None => builtin
                     .iter()
-                    .find(|native| native.name() == provider)
+                    .find(|builtin| builtin.name() == provider)
                     .cloned(),
             };
             capabilities.extend(found.map(|found| (interface.clone(), found)));

@@ -56,10 +56,10 @@ pub enum HostError {
         one: String,
         other: String,
     },
-    #[error("cannot use the native capability {name}: {reason}")]
-    NativeName { name: String, reason: String },
+    #[error("cannot use the built-in capability {name}: {reason}")]
+    BuiltinName { name: String, reason: String },
     #[error("{0}")]
-    Native(String),
+    Other(String),
     #[error(transparent)]
     Contract(#[from] WitError),
     #[error(

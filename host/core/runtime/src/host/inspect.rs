@@ -169,7 +169,7 @@ fn is_only_handler(loaded: &CompiledComponent) -> bool {
 fn provided(interface: &Interface) -> &'static str {
     match HostPackage::of(&interface.name).map(HostPackage::access) {
         None if is_draft(&interface.name) || interface.functions.is_empty() => "host",
-        None if crate::native::has_keyvalue(&interface.id()) => "grant",
+        None if crate::builtin::has_keyvalue(&interface.id()) => "grant",
         None if interface.id() == messaging::CONSUMER => "grant",
         None => "capability",
         Some(HostAccess::Always) => "host",

@@ -28,7 +28,7 @@ pub(super) fn is_service(interface: &str) -> bool {
 
 /// True if the host itself provides this interface to a component with a grant in `capabilities`.
 pub(super) fn is_built_in(interface: &str) -> bool {
-    crate::native::has_keyvalue(interface) || unversioned(interface) == SCHEDULES
+    crate::builtin::has_keyvalue(interface) || unversioned(interface) == SCHEDULES
 }
 
 /// Says why nothing provides these interfaces.

@@ -67,7 +67,7 @@ impl Host {
             if let Some(feature) = features.first()
                 && let Some(host) = self.older_host(release).await?
             {
-                return Err(HostError::Native(format!(
+                return Err(HostError::Other(format!(
                     "the host on {host} runs an earlier version of Manes, and could not take over a project with {feature}; upgrade or stop it first"
                 )));
             }

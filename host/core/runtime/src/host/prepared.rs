@@ -4,7 +4,7 @@
 use super::HostError;
 use super::dependencies::{GrantedComponent, check_imported};
 use super::folder_grants::{self, ProtectedFolders};
-use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
+use crate::manifest::{BuiltinCapabilities, EmbeddingModels, Manifest};
 use manes_engine::deploy;
 use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::HostProviders;
@@ -162,8 +162,8 @@ pub struct PreparedManifest {
     pub(super) given: NamedComponents,
     /// The providers of the host, if they are not the usual ones.
     pub(super) providers: Option<Arc<HostProviders>>,
-    /// Creates the native capabilities that depend on the manifest.
-    pub(super) native: Vec<Arc<dyn NativeCapabilities>>,
+    /// Creates the built-in capabilities that depend on the manifest.
+    pub(super) builtin: Vec<Arc<dyn BuiltinCapabilities>>,
     /// Creates the model of `[memory]`.
     pub(super) embedders: Option<Arc<dyn EmbeddingModels>>,
     /// Stubs that answer calls instead of the agents' providers.
@@ -201,7 +201,7 @@ fn sources(manifest: &Manifest) -> Vec<(Role, &str, PathBuf)> {
 }
 
 impl PreparedManifest {
-    /// Sets the providers of the host. Use it to add native capabilities, or to reuse the providers
+    /// Sets the providers of the host. Use it to add built-in capabilities, or to reuse the providers
     /// of an earlier host with the same engine, so that WASI is compiled only once.
     #[must_use]
     pub fn with_providers(mut self, providers: Arc<HostProviders>) -> Self {
@@ -209,10 +209,10 @@ impl PreparedManifest {
         self
     }
 
-    /// Adds native capabilities that depend on the manifest.
+    /// Adds built-in capabilities that depend on the manifest.
     #[must_use]
-    pub fn with_native(mut self, native: Arc<dyn NativeCapabilities>) -> Self {
-        self.native.push(native);
+    pub fn with_builtin(mut self, builtin: Arc<dyn BuiltinCapabilities>) -> Self {
+        self.builtin.push(builtin);
         self
     }
 

@@ -80,9 +80,9 @@ impl Host {
 fn same_components(body: &DeploymentBody, now: &Deployment) -> Option<Capabilities> {
     let provider = |(interface, version): (&String, &Digest)| {
         let active = now.capabilities.get(interface)?;
-        let is_native = !body.provider_components.contains_key(interface)
+        let is_builtin = !body.provider_components.contains_key(interface)
             && active.identity().component.is_none();
-        (is_native || active.identity().version == *version)
+        (is_builtin || active.identity().version == *version)
             .then(|| (interface.clone(), active.clone()))
     };
     body.providers.iter().map(provider).collect()

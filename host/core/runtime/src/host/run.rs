@@ -12,8 +12,8 @@ use super::users;
 use crate::activation::HostContext;
 use crate::activation::replaced::ActiveGrants;
 use crate::behavior::Behaviors;
-use crate::manifest::{Manifest, NativeCapabilities};
-use crate::native;
+use crate::builtin;
+use crate::manifest::{BuiltinCapabilities, Manifest};
 use crate::proving::TaskReplayer;
 use crate::router::{self, AgentView, FullQueue, RouterCommand, RouterError, Routes};
 use crate::workers::WorkerSessions;
@@ -74,8 +74,8 @@ pub struct Submission {
 pub struct Host {
     pub(super) wasm: WasmEngine,
     pub(super) context: HostContext,
-    /// Creates the native capabilities for a manifest.
-    pub(super) native: Vec<Arc<dyn NativeCapabilities>>,
+    /// Creates the built-in capabilities for a manifest.
+    pub(super) builtin: Vec<Arc<dyn BuiltinCapabilities>>,
     pub(super) workspaces: Arc<Workspaces>,
     /// Stubs that answer calls instead of the agents' providers, in a test.
     pub(super) script: Option<Arc<StubScript>>,
@@ -182,7 +182,7 @@ impl Host {
         let behaviors = Behaviors::new(context.ledger.clone(), context.memory.clone());
         let behaviors = Arc::new(behaviors);
         let replayer = Arc::new(TaskReplayer::new(wasm.clone()));
-        let own = native::of_host(
+        let own = builtin::of_host(
             &context,
             commands.downgrade(),
             behaviors.clone(),
@@ -201,16 +201,16 @@ impl Host {
             hidden,
             prepared.script.is_some(),
         ));
-        let mut native = [&prepared.native[..], &own].concat();
-        native.push(workspaces.clone());
-        let text = native.iter().find_map(|native| native.text()).cloned();
+        let mut builtin = [&prepared.builtin[..], &own].concat();
+        builtin.push(workspaces.clone());
+        let text = builtin.iter().find_map(|builtin| builtin.text()).cloned();
         let workers = WorkerSessions::new(context.clone(), wasm.fingerprint(), text, workers);
         let ended = Arc::new(AtomicBool::new(false));
         let router = watched(task, ended.clone());
         let host = Self {
             wasm,
             context,
-            native,
+            builtin,
             workspaces,
             script: prepared.script.clone(),
             stubbed_tools: prepared.stubbed_tools.clone(),
@@ -283,7 +283,7 @@ impl Host {
     /// The text of models, while it arrives. `None` for a host without models.
     #[must_use]
     pub fn text(&self) -> Option<&LiveText> {
-        self.native.iter().find_map(|native| native.text())
+        self.builtin.iter().find_map(|builtin| builtin.text())
     }
 
     /// The time on the host's clock, in nanoseconds since 1970.

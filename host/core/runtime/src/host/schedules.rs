@@ -4,9 +4,9 @@
 //! manifest needs no other state. The planned time of an event is a part of its key. So an event happens once, even if two
 //! hosts submit it, and a host finds the last submitted event in the ledger. After a downtime, it submits the missing ones.
 
+use crate::builtin::schedules::{read, write};
 use crate::host::{Host, HostError, Submission, event_key};
 use crate::manifest::{Manifest, ScheduleSection};
-use crate::native::schedules::{read, write};
 use manes_engine::content::event::{EventContent, USER};
 use manes_engine::content::memory_keys::{self, Owner};
 use manes_engine::content::time::rfc3339;

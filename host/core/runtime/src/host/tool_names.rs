@@ -15,11 +15,11 @@ use std::sync::Arc;
 impl DeploymentPlan {
     /// Fills the catalog with all that is known without asking a component.
     pub(super) fn list_known(&mut self) {
-        for native in &self.native {
-            catalog::add_interfaces(&mut self.catalog, native.interfaces());
-            let tools = native.tools();
+        for builtin in &self.builtin {
+            catalog::add_interfaces(&mut self.catalog, builtin.interfaces());
+            let tools = builtin.tools();
             self.catalog
-                .extend((!tools.is_empty()).then(|| (native.name().to_owned(), tools)));
+                .extend((!tools.is_empty()).then(|| (builtin.name().to_owned(), tools)));
         }
         for component in self.components.capabilities.values() {
             catalog::add_interfaces(&mut self.catalog, &component.exports);
@@ -88,7 +88,7 @@ impl Host {
             Some(_) => Ok(()),
             None => manifest
                 .refuse_fatal(&plan.problems)
-                .map_err(HostError::Native),
+                .map_err(HostError::Other),
         }
     }
 

@@ -21,7 +21,7 @@ impl Host {
     ) -> Result<bool, HostError> {
         let ledger: &dyn Ledger = &*self.context.ledger;
         let refused = |why: &str| {
-            Err(HostError::Native(format!(
+            Err(HostError::Other(format!(
                 "cannot store the artifact {digest}: {why}"
             )))
         };

@@ -28,9 +28,7 @@ impl Host {
     /// Why it could not.
     pub async fn try_project(&self, project: &Digest) -> Result<(), HostError> {
         let (manifest, components) = self.load_project(project).await?;
-        manifest
-            .sendable_secrets(false)
-            .map_err(HostError::Native)?;
+        manifest.sendable_secrets(false).map_err(HostError::Other)?;
         self.plan(&*self.registry.lock().await, manifest, components)
             .await
             .map(drop)
@@ -53,7 +51,7 @@ impl Host {
             .await?;
         manifest
             .refuse_fatal(&tried.problems)
-            .map_err(HostError::Native)?;
+            .map_err(HostError::Other)?;
         let untried = self.try_programs(&tried).await?;
         let mut registry = self.registry.lock().await;
         let mut plan = self.plan(&registry, manifest, components).await?;
@@ -95,7 +93,7 @@ impl Host {
             .active
             .map_or_else(|| Some(versions.last?.number), |active| active.previous);
         let Some(&version) = to.or(before).and_then(|number| versions.all.get(&number)) else {
-            return Err(HostError::Native(match (versions.all.len(), to) {
+            return Err(HostError::Other(match (versions.all.len(), to) {
                 (0, _) => {
                     "there is no version to return to; `manes deploy` creates versions".to_owned()
                 }
@@ -121,7 +119,7 @@ impl Host {
     }
 
     fn project(&self, digest: &Digest) -> Result<Arc<Project>, HostError> {
-        versions::project(&self.context.ledger, digest).map_err(HostError::Native)
+        versions::project(&self.context.ledger, digest).map_err(HostError::Other)
     }
 
     async fn load_project(
@@ -131,7 +129,7 @@ impl Host {
         let manifest = self
             .manifest()
             .with_project(self.project(digest)?)
-            .map_err(HostError::Native)?;
+            .map_err(HostError::Other)?;
         let components = self.first_components(&manifest).await?;
         Ok((Arc::new(manifest), components))
     }
@@ -181,7 +179,7 @@ impl Host {
                 Trial::Passed => {}
                 Trial::Stopped => untried.push(agent.name.clone()),
                 Trial::Failed(why) => {
-                    return Err(HostError::Native(format!(
+                    return Err(HostError::Other(format!(
                         "nothing was deployed, because {} fails at its import: {why}",
                         agent.name
                     )));

@@ -216,19 +216,19 @@ pub(super) enum OutcomeMessage {
     Unknown(String),
 }
 
-/// A deployment for a worker. Its record has only the versions of native providers.
+/// A deployment for a worker. Its record has only the versions of built-in providers.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct PrepareMessage {
     /// Leaf hash of its record.
     pub(super) deployment: Digest,
-    /// The native providers of the agent and its capabilities, by version.
-    pub(super) natives: BTreeMap<Digest, NativeProvider>,
+    /// The built-in providers of the agent and its capabilities, by version.
+    pub(super) builtins: BTreeMap<Digest, BuiltinProvider>,
     /// The servers of the tools that the agent may call.
     pub(super) servers: Vec<ToolServer>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct NativeProvider {
+pub(super) struct BuiltinProvider {
     pub(super) name: String,
     /// True if the leader answers its calls. The other fields matter only then.
     pub(super) is_on_leader: bool,

@@ -8,7 +8,7 @@ mod remote;
 
 use super::message::{AttemptMessage, FromWorker, PROTOCOL, Ticket, ToWorker, WorkerInfo};
 use super::wire::open;
-use crate::manifest::NativeCapabilities;
+use crate::manifest::BuiltinCapabilities;
 use crate::people::PeopleFactory;
 use crate::proof::TaskProver;
 use connection::Connection;
@@ -153,7 +153,7 @@ impl Worker {
     pub fn with_services(
         mut self,
         manifest_file: PathBuf,
-        services: Vec<Arc<dyn NativeCapabilities>>,
+        services: Vec<Arc<dyn BuiltinCapabilities>>,
     ) -> Self {
         self.deployments.manifest_file = Some(manifest_file);
         self.deployments.services.extend(services);

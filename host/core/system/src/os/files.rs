@@ -1,6 +1,6 @@
 //! Open files and local sockets.
 
-use super::{is_linux, native};
+use super::{is_linux, platform};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs::{File, Permissions};
 use std::io;
@@ -16,7 +16,7 @@ const SOCKET_PATH_BYTES_MAX: usize = 103;
 #[must_use]
 pub fn raise_descriptor_limit() -> Option<u64> {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let raised = maximum.into_iter().chain(native::descriptors_max()).min();
+    let raised = maximum.into_iter().chain(platform::descriptors_max()).min();
     setrlimit(
         Resource::Nofile,
         Rlimit {
@@ -37,7 +37,7 @@ pub fn is_deleted(folder: &File) -> io::Result<bool> {
         return Ok(open.nlink() == 0);
     }
     // APFS does not lower the number of links to a deleted folder.
-    match native::path_of(folder).and_then(std::fs::metadata) {
+    match platform::path_of(folder).and_then(std::fs::metadata) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
         named => named.map(|named| (named.dev(), named.ino()) != (open.dev(), open.ino())),
     }
@@ -72,7 +72,7 @@ impl SocketPath {
                 .permissions(Permissions::from_mode(0o700))
                 .tempdir_in("/tmp")?;
             let link = private.path().join("link");
-            symlink(native::path_of(&folder)?, &link)?;
+            symlink(platform::path_of(&folder)?, &link)?;
             (link.join(name), Some(private))
         };
         Ok(Self {

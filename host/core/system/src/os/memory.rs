@@ -9,7 +9,7 @@ mod changes;
 
 pub use changes::Changes;
 
-use super::{is_linux, native};
+use super::{is_linux, platform};
 use addresses::Addresses;
 use rustix::param::page_size;
 use std::fs::File;
@@ -38,7 +38,8 @@ impl Image {
     /// There is room neither in the folder nor in memory.
     pub fn new(folder: Option<&Path>, size: usize, parts: &[(usize, &[u8])]) -> io::Result<Self> {
         let write = |folder| {
-            let mut file = BufWriter::with_capacity(PIECE_BYTES, native::file_for_mapping(folder)?);
+            let mut file =
+                BufWriter::with_capacity(PIECE_BYTES, platform::file_for_mapping(folder)?);
             let mut end = 0;
             for &(offset, bytes) in parts {
                 match offset.checked_sub(end).and_then(|gap| ZEROS.get(..gap)) {
@@ -79,7 +80,7 @@ pub fn map_from_disk<T>(
     content: impl FnOnce() -> Option<Vec<u8>>,
     map: impl FnOnce(&Path) -> Option<T>,
 ) -> Option<T> {
-    if !is_linux() || !native::is_local_disk(folder) {
+    if !is_linux() || !platform::is_local_disk(folder) {
         return None;
     }
     let mut file = tempfile::tempfile_in(folder).ok()?;
@@ -165,7 +166,7 @@ impl Memory {
         changes: Option<&mut Changes>,
     ) -> io::Result<Option<Pages>> {
         let image = self.image.clone().ok_or(io::ErrorKind::InvalidInput)?;
-        let private = native::private_pages(self.addresses.shown());
+        let private = platform::private_pages(self.addresses.shown());
         let private = private.filter(|pages| pages.len() * page_size() <= bytes_max);
         let (Some(private), Ok(mut addresses)) = (private, Addresses::reserve(image.size(), 0))
         else {

@@ -7,11 +7,11 @@ mod files;
 pub mod memory;
 #[cfg_attr(target_os = "linux", path = "linux.rs")]
 #[cfg_attr(target_os = "macos", path = "macos.rs")]
-mod native;
+mod platform;
 mod process;
 
 pub use files::{SocketPath, is_deleted, raise_descriptor_limit};
-pub use native::{
+pub use platform::{
     FOLDER_ACCESS, available_bytes, end_with_this_thread, is_shared_file_system,
     lower_thread_priority, mappings_max, path_of, private_bytes, resident_bytes,
 };

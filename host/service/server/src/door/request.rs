@@ -120,7 +120,7 @@ impl Entrance {
         });
         let most = match dialect {
             _ if hidden_from_guest.is_some() => REQUEST_BODY_BYTES_MAX,
-            None | Some(Dialect::Native) => REQUEST_BYTES_MAX,
+            None | Some(Dialect::Runs) => REQUEST_BYTES_MAX,
             Some(_) => CHAT_BYTES_MAX,
         };
         let answer = async {

@@ -44,7 +44,7 @@ use std::fmt::Write as _;
 /// The protocol of a route, for the front door.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dialect {
-    Native,
+    Runs,
     Completions,
     Responses,
     AgUi,
@@ -55,7 +55,7 @@ pub(crate) enum Dialect {
 impl Dialect {
     pub(crate) fn of(path: &str) -> Option<Self> {
         Some(match path.split('/').nth(2)? {
-            "runs" => Self::Native,
+            "runs" => Self::Runs,
             "chat" | "models" => Self::Completions,
             "responses" => Self::Responses,
             "ag-ui" => Self::AgUi,
@@ -72,7 +72,7 @@ impl Dialect {
     /// The event that ends a stream with an error.
     pub(crate) fn error_frame(self, error: &ApiError) -> String {
         match self {
-            Self::Native => chat::named_frame("error", &json!(error)),
+            Self::Runs => chat::named_frame("error", &json!(error)),
             Self::Completions => format!("data: {}\n\n", protocols::openai::error_body(error)),
             Self::Responses => protocols::responses::error_frame(error),
             Self::AgUi => protocols::ag_ui::error_frame(error),
@@ -103,9 +103,9 @@ fn stream<T>(run: Run, protocol: impl Protocol) -> Events<T> {
 }
 
 /// The host's own protocol.
-struct Native;
+struct Runs;
 
-impl Protocol for Native {
+impl Protocol for Runs {
     fn write(&mut self, _run: &Run, part: Result<Part, RouteError>) -> String {
         match part {
             Ok(Part::Events(events)) => {
@@ -159,7 +159,7 @@ pub(crate) async fn start(
     }
     let submitted = events::record(&state.host, &client, event).await?;
     let cursor = cursor.filter(|_| !submitted.receipt.new);
-    Ok(stream(Run::new(state, client, submitted, cursor), Native))
+    Ok(stream(Run::new(state, client, submitted, cursor), Runs))
 }
 
 pub(crate) async fn resume(
@@ -170,7 +170,7 @@ pub(crate) async fn resume(
 ) -> Result<Events<RunEvent>, RouteError> {
     Ok(stream(
         rejoin(state, client, id, cursor(&headers)?).await?,
-        Native,
+        Runs,
     ))
 }
 

@@ -19,6 +19,7 @@ use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::process::Stdio;
 
+#[expect(clippy::too_many_lines, reason = "split it before it grows")]
 pub(super) async fn build(
     build: &SourceBuild<'_>,
     language: Language,

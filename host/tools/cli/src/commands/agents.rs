@@ -15,6 +15,7 @@ use manes_runtime::versions::{self, Versions};
 use manes_system::System;
 
 /// Lists the deployments in the ledger. A running host adds the current work of its agents.
+#[expect(clippy::too_many_lines, reason = "split it before it grows")]
 pub(crate) async fn agents(global: &Global) -> anyhow::Result<CommandExit> {
     let running = HostClient::running(global, Changing::Nothing).await?;
     let deployed = match &running {

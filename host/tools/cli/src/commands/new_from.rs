@@ -20,6 +20,7 @@ const LISTED_MAX: usize = 12;
 const REASONS_MAX: usize = 6;
 const NATIVE_MEANS: &str = "grants and the record still apply, but a process is confined less strictly than the sandbox, so you must trust the code";
 
+#[expect(clippy::too_many_lines, reason = "split it before it grows")]
 pub(super) async fn write_manifest(
     global: &Global,
     args: &NewArgs,

@@ -301,6 +301,7 @@ fn refusals(outcome: &FlowOutcome) -> BTreeSet<(&str, &str)> {
 }
 
 /// Prints the results of a flow. `new` is false if its event was submitted before.
+#[expect(clippy::too_many_lines, reason = "split it before it grows")]
 pub(super) fn print(global: &Global, new: bool, outcome: &FlowOutcome) -> anyhow::Result<()> {
     let flow = &outcome.flow;
     for (event, why) in outcome.flow.unrouted() {

@@ -180,6 +180,7 @@ impl CaseRunner {
     }
 
     /// Starts a host for the case. In an evaluation, which passes its `[[http]]`, the stubs answer only writes and what they have an answer for.
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     async fn start(
         &self,
         case: &TestCase,
@@ -261,17 +262,17 @@ impl CaseRunner {
             ));
         }
         let mut prepared = prepared
-            .with_native(self.parts.services.documents.clone())
-            .with_native(Arc::new(manes_skills::SkillsFactory));
+            .with_builtin(self.parts.services.documents.clone())
+            .with_builtin(Arc::new(manes_skills::SkillsFactory));
         if reads_are_real || has_scripts {
-            prepared = prepared.with_native(self.parts.services.models.clone());
+            prepared = prepared.with_builtin(self.parts.services.models.clone());
         }
         if reads_are_real {
             script = script.with_real_reads();
             prepared = prepared
                 .with_embedders(Arc::new(manes_llm::EmbedderFactory))
-                .with_native(self.parts.services.mcp.clone())
-                .with_native(self.parts.services.apis.clone());
+                .with_builtin(self.parts.services.mcp.clone())
+                .with_builtin(self.parts.services.apis.clone());
         }
         let script = Arc::new(script);
         let mut providers = self.parts.providers.clone();

@@ -128,6 +128,7 @@ pub fn forms(
 }
 
 /// Writes a recorded flow as a case. Returns `None` if its requests do not have the requested form.
+#[expect(clippy::too_many_lines, reason = "split it before it grows")]
 fn from(
     reader: &impl Records,
     wasm: &WasmEngine,

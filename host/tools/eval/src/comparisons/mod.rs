@@ -125,7 +125,7 @@ impl<'a> Comparison<'a> {
         });
         let services = Services {
             providers: parts.providers,
-            native: parts.services.all(),
+            builtin: parts.services.all(),
             embedders: Arc::new(manes_llm::EmbedderFactory),
         };
         let runner = TurnRunner::new(reader, parts.wasm, services, options.clone())?;

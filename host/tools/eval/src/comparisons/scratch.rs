@@ -59,7 +59,7 @@ impl Scratch {
             system.clock.now_ns().saturating_sub(world.turn.began.1),
         ));
         let ledger = EmbeddedLedger::scratch(id, system.clone())
-            .map_err(|error| HostError::Native(error.to_string()))?;
+            .map_err(|error| HostError::Other(error.to_string()))?;
         for entries in memory.chunks(ENTRIES_AT_ONCE) {
             let copy = |entry: &Entry| {
                 with_body(

@@ -2,7 +2,7 @@
 
 use manes_engine::provider::{BoxFuture, HostProviders, ProviderFactory};
 use manes_runtime::host::PreparedManifest;
-use manes_runtime::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
+use manes_runtime::manifest::{BuiltinCapabilities, EmbeddingModels, Manifest};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::OnceCell;
@@ -13,36 +13,36 @@ type Created = Result<Vec<Arc<dyn ProviderFactory>>, String>;
 #[derive(Debug)]
 pub(super) struct Services {
     pub(super) providers: Arc<HostProviders>,
-    pub(super) native: Vec<Arc<dyn NativeCapabilities>>,
+    pub(super) builtin: Vec<Arc<dyn BuiltinCapabilities>>,
     pub(super) embedders: Arc<dyn EmbeddingModels>,
 }
 
 impl Services {
     /// The same services for a single manifest.
     pub(super) fn shared(&self) -> Self {
-        let once = |native: &Arc<dyn NativeCapabilities>| {
-            Arc::new(Once(native.clone(), OnceCell::new())) as _
+        let once = |builtin: &Arc<dyn BuiltinCapabilities>| {
+            Arc::new(Once(builtin.clone(), OnceCell::new())) as _
         };
         Self {
             providers: self.providers.clone(),
-            native: self.native.iter().map(once).collect(),
+            builtin: self.builtin.iter().map(once).collect(),
             embedders: self.embedders.clone(),
         }
     }
 
     pub(super) fn prepared(&self) -> PreparedManifest {
         let prepared = PreparedManifest::default().with_embedders(self.embedders.clone());
-        self.native
+        self.builtin
             .iter()
             .cloned()
-            .fold(prepared, PreparedManifest::with_native)
+            .fold(prepared, PreparedManifest::with_builtin)
     }
 }
 
 #[derive(Debug)]
-struct Once(Arc<dyn NativeCapabilities>, OnceCell<Created>);
+struct Once(Arc<dyn BuiltinCapabilities>, OnceCell<Created>);
 
-impl NativeCapabilities for Once {
+impl BuiltinCapabilities for Once {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,

@@ -226,6 +226,7 @@ impl Judge {
         refused.filter(move |each| each.before == *place && each.is_whole)
     }
 
+    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     fn judge(
         &mut self,
         question: &Question,

@@ -74,7 +74,7 @@ impl ProviderFactory for BaseWorld {
     }
 
     fn identity(&self) -> ProviderIdentity {
-        ProviderIdentity::native(BASE, env!("CARGO_PKG_VERSION"))
+        ProviderIdentity::builtin(BASE, env!("CARGO_PKG_VERSION"))
     }
 
     fn instantiate<'a>(

@@ -212,6 +212,7 @@ pub(super) fn with_restrictions(lines: &[Line], restrictions: &[Restriction]) ->
 }
 
 /// The problem of a restriction that no granted call reaches.
+#[expect(clippy::too_many_lines, reason = "split it before it grows")]
 fn idle(restriction: &Restriction, lines: &[Line], all: &[Restriction]) -> Option<Problem> {
     let Restriction { target, .. } = restriction;
     let problem = |kind, fault, correction| {

@@ -191,7 +191,7 @@ impl Host {
         let secrets = plan
             .manifest
             .sendable_secrets(self.script.is_some() && !reads);
-        let secrets = secrets.map_err(HostError::Native)?;
+        let secrets = secrets.map_err(HostError::Other)?;
         self.keep(
             plan.components
                 .capabilities

@@ -3,8 +3,8 @@
 //! They get a journal that writes nothing. What they add to it goes to the worker, which appends it in the order of the attempt.
 
 use crate::workers::message::{
-    AnswerMessage, CallMessage, CallTarget, Caller, NativeProvider, OutcomeMessage, PrepareMessage,
-    ToolServer,
+    AnswerMessage, BuiltinProvider, CallMessage, CallTarget, Caller, OutcomeMessage,
+    PrepareMessage, ToolServer,
 };
 use crate::workers::task::RecordMessage;
 use manes_engine::abort::AbortReason;
@@ -62,7 +62,7 @@ fn providers(deployment: &Deployment) -> Vec<&Arc<dyn ProviderFactory>> {
     found
 }
 
-fn natives(deployment: &Deployment) -> Vec<&Arc<dyn ProviderFactory>> {
+fn builtins(deployment: &Deployment) -> Vec<&Arc<dyn ProviderFactory>> {
     let mut found = providers(deployment);
     found.retain(|provider| as_component(&***provider).is_none());
     found
@@ -70,7 +70,7 @@ fn natives(deployment: &Deployment) -> Vec<&Arc<dyn ProviderFactory>> {
 
 /// Tells a worker which providers a deployment needs.
 pub(super) fn describe(deployment: &Deployment) -> PrepareMessage {
-    let native = |provider: &Arc<dyn ProviderFactory>| {
+    let builtin = |provider: &Arc<dyn ProviderFactory>| {
         let functions = provider
             .interfaces()
             .values()
@@ -83,7 +83,7 @@ pub(super) fn describe(deployment: &Deployment) -> PrepareMessage {
                 ))
             })
             .collect();
-        let described = NativeProvider {
+        let described = BuiltinProvider {
             name: provider.name().to_owned(),
             is_on_leader: provider.is_only_on_leader(),
             effects: provider.effects().clone(),
@@ -98,7 +98,7 @@ pub(super) fn describe(deployment: &Deployment) -> PrepareMessage {
     };
     PrepareMessage {
         deployment: deployment.leaf,
-        natives: natives(deployment).into_iter().map(native).collect(),
+        builtins: builtins(deployment).into_iter().map(builtin).collect(),
         servers: servers(deployment).map(server).collect(),
     }
 }
@@ -146,7 +146,7 @@ impl LentProviders {
     }
 
     fn factory(&self, name: &str) -> Option<&Arc<dyn ProviderFactory>> {
-        natives(&self.deployment)
+        builtins(&self.deployment)
             .into_iter()
             .find(|provider| provider.is_only_on_leader() && provider.name() == name)
     }

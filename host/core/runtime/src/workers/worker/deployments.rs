@@ -6,7 +6,7 @@
 use super::recorded::RecordedDeployments;
 use super::remote::RemoteCapability;
 use crate::assembly::{self, Parts};
-use crate::manifest::{Manifest, NativeCapabilities, NativeSection, OutsideSection, text_file};
+use crate::manifest::{BuiltinCapabilities, Manifest, NativeSection, OutsideSection, text_file};
 use crate::workers::message::{PrepareMessage, ToolServer};
 use futures_util::future::BoxFuture;
 use manes_engine::content::{own, snippet};
@@ -59,7 +59,7 @@ pub(super) struct DeploymentFactory {
     pub(super) manifest_file: Option<PathBuf>,
     /// A manifest with thousands of agents must not be parsed for each of them.
     pub(super) last_manifest: Mutex<Option<Arc<Manifest>>>,
-    pub(super) services: Vec<Arc<dyn NativeCapabilities>>,
+    pub(super) services: Vec<Arc<dyn BuiltinCapabilities>>,
 }
 
 impl DeploymentFactory {
@@ -241,7 +241,7 @@ impl Plan<'_> {
                 .await?;
             let mut capabilities = Capabilities::new();
             for (interface, &version) in &body.providers {
-                let provider: Arc<dyn ProviderFactory> = match self.message.natives.get(&version) {
+                let provider: Arc<dyn ProviderFactory> = match self.message.builtins.get(&version) {
                     _ if body.provider_components.contains_key(interface) => {
                         self.capability(version).await?
                     }
@@ -253,12 +253,12 @@ impl Plan<'_> {
                         })
                         .await?
                     }
-                    Some(native) if native.is_on_leader => Arc::new(RemoteCapability {
-                        described: native.clone(),
+                    Some(builtin) if builtin.is_on_leader => Arc::new(RemoteCapability {
+                        described: builtin.clone(),
                         version,
                         caller: component.clone(),
                     }),
-                    Some(native) => self.service(&native.name, version).await?,
+                    Some(builtin) => self.service(&builtin.name, version).await?,
                     None => {
                         return Err(Refusal::Lacking(format!(
                             "the leader has not named the provider of {interface}"
@@ -331,7 +331,7 @@ impl Plan<'_> {
         assembly::tools(components, &servers, |_| true).map_err(|error| error.to_string().into())
     }
 
-    /// A native provider of this host.
+    /// A built-in provider of this host.
     async fn service(
         &mut self,
         name: &str,

@@ -2,7 +2,7 @@
 
 use super::link::AttemptLink;
 use crate::workers::message::{
-    CallMessage, CallTarget, Caller, NativeProvider, OutcomeMessage, Reply, Request,
+    BuiltinProvider, CallMessage, CallTarget, Caller, OutcomeMessage, Reply, Request,
 };
 use crate::workers::task::RecordMessage;
 use manes_engine::abort::AbortReason;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 #[derive(Debug)]
 pub(super) struct RemoteCapability {
-    pub(super) described: NativeProvider,
+    pub(super) described: BuiltinProvider,
     pub(super) version: Digest,
     /// The component that calls it. The leader has checked that its imports have the right types.
     pub(super) caller: Arc<CompiledComponent>,

@@ -2,7 +2,7 @@
 
 #![expect(unsafe_code, reason = "mapping memory has no safe form")]
 
-use crate::os::native;
+use crate::os::platform;
 use rustix::mm::{self, MapFlags, MprotectFlags, ProtFlags};
 use std::ffi::c_void;
 use std::fs::File;
@@ -76,7 +76,7 @@ impl Addresses {
         let (from, to) = (self.owned(&(0..size))?, other.owned(&(0..size))?);
         (other.shown, other.is_lost) = (0, true);
         // SAFETY: both ranges belong to these values, which nothing borrows.
-        unsafe { native::move_pages(from, size, to) }?;
+        unsafe { platform::move_pages(from, size, to) }?;
         (self.shown, other.shown, other.is_lost) = (0, size, false);
         // SAFETY: the range still belongs to this value, and no longer counts as shown.
         Ok(unsafe { mm::mprotect(from, size, MprotectFlags::empty()) }?)

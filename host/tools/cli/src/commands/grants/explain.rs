@@ -130,6 +130,7 @@ fn json(call: &str, text: &str) -> anyhow::Result<Json> {
 }
 
 /// Judges a call, given as words: `GET https://…`, `read /data`, `publish a.b`, an interface, or a tool.
+#[expect(clippy::too_many_lines, reason = "split it before it grows")]
 fn decide(
     grants: &Grants,
     words: &[String],

@@ -47,6 +47,7 @@ enum ServeEnd {
 }
 
 /// Runs a host until it is interrupted or fails. `None` if another host leads its ledger now.
+#[expect(clippy::too_many_lines, reason = "split it before it grows")]
 pub(super) async fn run(
     global: &Global,
     args: &UpArgs,

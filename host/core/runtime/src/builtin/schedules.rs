@@ -3,7 +3,7 @@
 use crate::manifest::ScheduleSection;
 use manes_engine::interface::{WitError, parse_wit};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    BoxFuture, BuiltinCapability, BuiltinInterfaces, GuestContext, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
 };
 use manes_format::value::Value;
@@ -69,8 +69,8 @@ pub(crate) fn write(name: &str, section: &ScheduleSection) -> String {
 ///
 /// # Errors
 /// The contract of Manes cannot be read.
-pub(crate) fn capability(memory: Arc<Memory>) -> Result<NativeCapability, WitError> {
-    let interfaces = NativeInterfaces::from(parse_wit(WIT)?);
+pub(crate) fn capability(memory: Arc<Memory>) -> Result<BuiltinCapability, WitError> {
+    let interfaces = BuiltinInterfaces::from(parse_wit(WIT)?);
     let create = move |guest: &GuestContext, interfaces| ScheduleInstance {
         interfaces,
         memory: memory.clone(),
@@ -78,14 +78,14 @@ pub(crate) fn capability(memory: Arc<Memory>) -> Result<NativeCapability, WitErr
         checked: 0,
     };
     // The ledger can delay a call, if another attempt commits its changes.
-    Ok(NativeCapability::new(NAME, interfaces, create)
+    Ok(BuiltinCapability::new(NAME, interfaces, create)
         .with_own_deadline()
         .only_on_leader())
 }
 
 #[derive(Debug)]
 struct ScheduleInstance {
-    interfaces: NativeInterfaces,
+    interfaces: BuiltinInterfaces,
     memory: Arc<Memory>,
     guest: GuestContext,
     /// Number of schedules that the attempt has set.

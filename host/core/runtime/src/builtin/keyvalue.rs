@@ -10,7 +10,7 @@ use bucket::Bucket;
 use manes_engine::deploy::{self, BUCKETS_SETTING};
 use manes_engine::interface::{WitError, find_function, parse_wit};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, GuestEnvironment, NativeCapability, Provider, ProviderAnswer,
+    BoxFuture, BuiltinCapability, GuestContext, GuestEnvironment, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
 };
 use manes_format::value::{Handle, Origin, Shape, Value};
@@ -80,7 +80,7 @@ pub(crate) fn has_interface(id: &str) -> bool {
         })
 }
 
-pub(super) fn capability(writer: MemoryWriter) -> Result<NativeCapability, WitError> {
+pub(super) fn capability(writer: MemoryWriter) -> Result<BuiltinCapability, WitError> {
     let mut interfaces = BTreeMap::new();
     for version in VERSIONS {
         let others = parse_wit(&wit(version, OPTIONAL_VALUE))?;
@@ -105,7 +105,7 @@ pub(super) fn capability(writer: MemoryWriter) -> Result<NativeCapability, WitEr
         guest: guest.environment.clone(),
         handles: HashMap::new(),
     };
-    Ok(NativeCapability::new(NAME, interfaces.into(), create)
+    Ok(BuiltinCapability::new(NAME, interfaces.into(), create)
         .with_effects(EffectClaims::new(reads.map(|name| (name, Effect::Read))))
         .only_on_leader())
 }

@@ -7,7 +7,7 @@ use manes_engine::abort::AbortReason;
 use manes_engine::interface::WitError;
 use manes_engine::journal::Journal;
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    BoxFuture, BuiltinCapability, BuiltinInterfaces, GuestContext, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
 };
 use manes_format::value::Value;
@@ -27,7 +27,7 @@ const NAME: &str = "peers";
 pub(crate) fn capability(
     router: mpsc::WeakSender<RouterCommand>,
     behaviors: Arc<Behaviors>,
-) -> Result<NativeCapability, WitError> {
+) -> Result<BuiltinCapability, WitError> {
     let interfaces = interface(PEERS)?;
     let create = move |guest: &GuestContext, interfaces| PeerInstance {
         interfaces,
@@ -35,12 +35,12 @@ pub(crate) fn capability(
         router: router.clone(),
         behaviors: behaviors.clone(),
     };
-    Ok(NativeCapability::new(NAME, interfaces, create).only_on_leader())
+    Ok(BuiltinCapability::new(NAME, interfaces, create).only_on_leader())
 }
 
 #[derive(Debug)]
 struct PeerInstance {
-    interfaces: NativeInterfaces,
+    interfaces: BuiltinInterfaces,
     journal: Journal,
     router: mpsc::WeakSender<RouterCommand>,
     behaviors: Arc<Behaviors>,

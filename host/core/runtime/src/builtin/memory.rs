@@ -1,6 +1,6 @@
 //! Gives the memory its embedding model.
 
-use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities, Partition};
+use crate::manifest::{BuiltinCapabilities, EmbeddingModels, Manifest, Partition};
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_memory::Memory;
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ pub(super) struct MemoryFactory {
     pub(super) embedders: Option<Arc<dyn EmbeddingModels>>,
 }
 
-impl NativeCapabilities for MemoryFactory {
+impl BuiltinCapabilities for MemoryFactory {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,

@@ -51,7 +51,7 @@ impl ProviderFactory for Shout {
     }
 
     fn identity(&self) -> ProviderIdentity {
-        ProviderIdentity::native(NAME, "1")
+        ProviderIdentity::builtin(NAME, "1")
     }
 
     fn instantiate<'a>(

@@ -13,7 +13,7 @@ use manes_engine::interface::WitError;
 use manes_engine::journal::{AttemptContext, Journal};
 use manes_engine::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    BoxFuture, BuiltinCapability, BuiltinInterfaces, GuestContext, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
 };
 use manes_engine::recorded::bodies::EndBody;
@@ -39,7 +39,7 @@ const TASKS_MAX: usize = 1_000;
 ///
 /// # Errors
 /// The contract of Manes cannot be read.
-pub(super) fn interface(name: &str) -> Result<NativeInterfaces, WitError> {
+pub(super) fn interface(name: &str) -> Result<BuiltinInterfaces, WitError> {
     let mut interfaces = contract()?;
     interfaces.retain(|id, _| unversioned(id) == name);
     Ok(interfaces.into())
@@ -49,12 +49,12 @@ pub(super) fn interface(name: &str) -> Result<NativeInterfaces, WitError> {
 ///
 /// # Errors
 /// The contract of Manes cannot be read.
-pub(crate) fn capability(ledger: Arc<dyn Ledger>) -> Result<NativeCapability, WitError> {
+pub(crate) fn capability(ledger: Arc<dyn Ledger>) -> Result<BuiltinCapability, WitError> {
     let create = move |guest: &GuestContext, _| TaskInstance {
         ledger: ledger.clone(),
         journal: guest.journal.clone(),
     };
-    Ok(NativeCapability::new(NAME, interface(TASKS)?, create).only_on_leader())
+    Ok(BuiltinCapability::new(NAME, interface(TASKS)?, create).only_on_leader())
 }
 
 #[derive(Debug)]

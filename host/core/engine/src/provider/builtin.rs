@@ -1,4 +1,4 @@
-//! Native capabilities whose instances only need the guest that they serve.
+//! Built-in capabilities whose instances only need the guest that they serve.
 
 use super::{
     BoxFuture, GuestContext, Provider, ProviderFactory, ProviderFailure, ProviderIdentity,
@@ -16,17 +16,17 @@ use std::fmt;
 use std::future::ready;
 use std::sync::Arc;
 
-/// The interfaces of a native capability, by compatible name. Its instances share them.
+/// The interfaces of a built-in capability, by compatible name. Its instances share them.
 #[derive(Debug, Clone)]
-pub struct NativeInterfaces(Arc<BTreeMap<String, Interface>>);
+pub struct BuiltinInterfaces(Arc<BTreeMap<String, Interface>>);
 
-impl From<BTreeMap<String, Interface>> for NativeInterfaces {
+impl From<BTreeMap<String, Interface>> for BuiltinInterfaces {
     fn from(interfaces: BTreeMap<String, Interface>) -> Self {
         Self(Arc::new(interfaces))
     }
 }
 
-impl NativeInterfaces {
+impl BuiltinInterfaces {
     /// Converts an answer into the type that the function returns.
     ///
     /// # Errors
@@ -51,11 +51,11 @@ type Cost = dyn Fn(&[Value]) -> CostRange + Send + Sync;
 type CanRepeat = dyn Fn(FlowId, Digest) -> bool + Send + Sync;
 type Create = dyn Fn(&GuestContext) -> Box<dyn Provider> + Send + Sync;
 
-/// A native capability. `create` makes the instance for one guest.
-pub struct NativeCapability {
+/// A built-in capability. `create` makes the instance for one guest.
+pub struct BuiltinCapability {
     name: String,
     identity: ProviderIdentity,
-    interfaces: NativeInterfaces,
+    interfaces: BuiltinInterfaces,
     effects: EffectClaims,
     has_own_deadline: bool,
     gate: Box<GateOf>,
@@ -70,17 +70,17 @@ pub struct NativeCapability {
     create: Box<Create>,
 }
 
-impl NativeCapability {
+impl BuiltinCapability {
     /// Creates a capability. `name` stands in records. `create` also gets the interfaces.
     pub fn new<P: Provider + 'static>(
         name: &str,
-        interfaces: NativeInterfaces,
-        create: impl Fn(&GuestContext, NativeInterfaces) -> P + Send + Sync + 'static,
+        interfaces: BuiltinInterfaces,
+        create: impl Fn(&GuestContext, BuiltinInterfaces) -> P + Send + Sync + 'static,
     ) -> Self {
         let known = interfaces.clone();
         Self {
             name: name.to_owned(),
-            identity: ProviderIdentity::native(name, "1"),
+            identity: ProviderIdentity::builtin(name, "1"),
             interfaces,
             effects: EffectClaims::default(),
             has_own_deadline: false,
@@ -99,7 +99,7 @@ impl NativeCapability {
     /// Sets the version. It must change with the meaning of the answers.
     #[must_use]
     pub fn with_version(mut self, version: &str) -> Self {
-        self.identity = ProviderIdentity::native(&self.name, version);
+        self.identity = ProviderIdentity::builtin(&self.name, version);
         self
     }
 
@@ -199,15 +199,15 @@ impl NativeCapability {
     }
 }
 
-impl fmt::Debug for NativeCapability {
+impl fmt::Debug for BuiltinCapability {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("NativeCapability")
+        f.debug_struct("BuiltinCapability")
             .field("name", &self.name)
             .finish_non_exhaustive()
     }
 }
 
-impl ProviderFactory for NativeCapability {
+impl ProviderFactory for BuiltinCapability {
     fn name(&self) -> &str {
         &self.name
     }

@@ -8,7 +8,7 @@ use manes_engine::abort::AbortReason;
 use manes_engine::interface::WitError;
 use manes_engine::journal::Journal;
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    BoxFuture, BuiltinCapability, BuiltinInterfaces, GuestContext, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
 };
 use manes_engine::shared::tasks::TaskWait;
@@ -41,7 +41,7 @@ pub(crate) struct Prover {
 ///
 /// # Errors
 /// The contract of Manes cannot be read.
-pub(crate) fn capability(prover: Prover) -> Result<NativeCapability, WitError> {
+pub(crate) fn capability(prover: Prover) -> Result<BuiltinCapability, WitError> {
     let interfaces = interface(PROOFS)?;
     let create = move |guest: &GuestContext, interfaces| ProofInstance {
         interfaces,
@@ -50,7 +50,7 @@ pub(crate) fn capability(prover: Prover) -> Result<NativeCapability, WitError> {
         proven: HashSet::new(),
     };
     // A proof takes as long as the attempts of the tasks.
-    Ok(NativeCapability::new(NAME, interfaces, create)
+    Ok(BuiltinCapability::new(NAME, interfaces, create)
         .with_own_deadline()
         .only_on_leader())
 }
@@ -95,7 +95,7 @@ impl Prover {
 
 #[derive(Debug)]
 struct ProofInstance {
-    interfaces: NativeInterfaces,
+    interfaces: BuiltinInterfaces,
     journal: Journal,
     prover: Prover,
     /// The tasks that this attempt has proven. So proofs take no more time than the tasks themselves.

@@ -1,4 +1,4 @@
-//! The interface between a host and the native capabilities that depend on its manifest.
+//! The interface between a host and the built-in capabilities that depend on its manifest.
 
 use crate::Manifest;
 use manes_engine::content::attached::Reading;
@@ -14,9 +14,9 @@ use std::sync::Arc;
 /// `None` if the file is no document. After an error, another try may succeed.
 type ReadAttachment = Result<Option<Reading>, String>;
 
-/// Creates native capabilities for a manifest. A host asks for them each time it applies a manifest, so a
+/// Creates built-in capabilities for a manifest. A host asks for them each time it applies a manifest, so a
 /// change takes effect without a restart.
-pub trait NativeCapabilities: Send + Sync + Debug {
+pub trait BuiltinCapabilities: Send + Sync + Debug {
     /// Creates the capabilities that the manifest describes. A capability that has not changed has the same
     /// version as before. `imports` has the interfaces that the agents import, without their versions.
     ///

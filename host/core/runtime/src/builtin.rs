@@ -1,5 +1,5 @@
-//! The list of the native capabilities that are a part of the host. Crates beside the runtime, such as `llm`, add theirs
-//! through `PreparedManifest::with_native`.
+//! The list of the built-in capabilities that are a part of the host. Crates beside the runtime, such as `llm`, add theirs
+//! through `PreparedManifest::with_builtin`.
 
 mod keyvalue;
 mod memory;
@@ -10,12 +10,12 @@ pub(crate) mod tasks;
 
 use crate::activation::HostContext;
 use crate::behavior::Behaviors;
-use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
+use crate::manifest::{BuiltinCapabilities, EmbeddingModels, Manifest};
 use crate::people::PeopleFactory;
 use crate::proving::TaskReplayer;
 use crate::router::RouterCommand;
 use manes_engine::interface::WitError;
-use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
+use manes_engine::provider::{BoxFuture, BuiltinCapability, ProviderFactory};
 use manes_policy::classifier::{PEERS, PROOFS, SCHEDULES, TASKS};
 use proofs::Prover;
 use std::collections::BTreeSet;
@@ -33,7 +33,7 @@ pub(crate) fn of_host(
     behaviors: Arc<Behaviors>,
     replayer: Arc<TaskReplayer>,
     embedders: Option<Arc<dyn EmbeddingModels>>,
-) -> [Arc<dyn NativeCapabilities>; 7] {
+) -> [Arc<dyn BuiltinCapabilities>; 7] {
     let prover = Prover {
         router: router.clone(),
         ledger: context.ledger.clone(),
@@ -61,21 +61,21 @@ pub(crate) fn of_host(
 }
 
 /// A capability, unless the contract of Manes cannot be read.
-type Created = Result<NativeCapability, WitError>;
+type Created = Result<BuiltinCapability, WitError>;
 
 /// Creates a capability for a manifest and the imports of its agents, if they need it.
 trait Create: Fn(&Manifest, &BTreeSet<String>) -> Option<Created> + Send + Sync + 'static {}
 
 impl<F: Fn(&Manifest, &BTreeSet<String>) -> Option<Created> + Send + Sync + 'static> Create for F {}
 
-fn entry(create: impl Create) -> Arc<dyn NativeCapabilities> {
+fn entry(create: impl Create) -> Arc<dyn BuiltinCapabilities> {
     Arc::new(Entry(create))
 }
 
 fn if_imported(
     interface: &'static str,
     create: impl Fn() -> Created + Send + Sync + 'static,
-) -> Arc<dyn NativeCapabilities> {
+) -> Arc<dyn BuiltinCapabilities> {
     entry(move |_, imports| imports.contains(interface).then(&create))
 }
 
@@ -87,7 +87,7 @@ impl<F> fmt::Debug for Entry<F> {
     }
 }
 
-impl<F: Create> NativeCapabilities for Entry<F> {
+impl<F: Create> BuiltinCapabilities for Entry<F> {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,

@@ -1,4 +1,4 @@
-//! A native capability: everything that it needs is in this folder.
+//! A built-in capability: everything that it needs is in this folder.
 //!
 //! Goal: native code can provide an interface without a change in any crate of the host. Method:
 //! [`provider`] implements an interface that the `script` fixture imports, and the host gets it
@@ -15,10 +15,10 @@ use std::sync::Arc;
 const INTERFACE: &str = "fixture:echo/relay";
 
 #[tokio::test]
-async fn a_native_capability_is_granted_recorded_and_replayed_like_a_component() -> Result<()> {
+async fn a_builtin_capability_is_granted_recorded_and_replayed_like_a_component() -> Result<()> {
     let host = TestHost::script()
         .grant_capability(INTERFACE)
-        .native(Arc::new(Shout::new()?))
+        .builtin(Arc::new(Shout::new()?))
         .start_memory()
         .await?;
     let flow = host
@@ -36,9 +36,9 @@ async fn a_native_capability_is_granted_recorded_and_replayed_like_a_component()
 }
 
 #[tokio::test]
-async fn a_native_capability_is_denied_without_a_grant() -> Result<()> {
+async fn a_builtin_capability_is_denied_without_a_grant() -> Result<()> {
     let host = TestHost::script()
-        .native(Arc::new(Shout::new()?))
+        .builtin(Arc::new(Shout::new()?))
         .start_memory()
         .await?;
     let flow = host.run(&json!([["relay", "hello"]])).await?;
@@ -49,10 +49,10 @@ async fn a_native_capability_is_denied_without_a_grant() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_component_must_import_the_types_that_the_native_capability_has() -> Result<()> {
+async fn a_component_must_import_the_types_that_the_builtin_capability_has() -> Result<()> {
     let error = TestHost::script()
         .grant_capability(INTERFACE)
-        .native(Arc::new(Shout::with_wit(
+        .builtin(Arc::new(Shout::with_wit(
             "package fixture:echo@0.1.0; interface relay { relay: func(text: u32) -> string; }",
         )?))
         .start_error()
