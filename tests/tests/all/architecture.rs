@@ -5,7 +5,7 @@
 use crate::cli::desk::repository;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// For each module, the modules of the same crate that it uses.
 type Uses = BTreeMap<String, BTreeSet<String>>;
@@ -19,13 +19,13 @@ fn the_verifier_and_the_policies_do_not_depend_on_the_host() {
         ("policy", &["manes-format"]),
         ("api", &["manes-format", "manes-policy"]),
     ] {
-        let manifest = repository().join("host").join(name).join("Cargo.toml");
+        let manifest = repository().join("host/core").join(name).join("Cargo.toml");
         let manifest: toml::Table = fs::read_to_string(manifest).unwrap().parse().unwrap();
         let dependencies = manifest["dependencies"].as_table().unwrap().keys();
         let own: Vec<_> = dependencies
             .filter(|dependency| dependency.starts_with("manes"))
             .collect();
-        assert_eq!(own, allowed, "dependencies of host/{name}");
+        assert_eq!(own, allowed, "dependencies of host/core/{name}");
     }
 }
 
@@ -38,22 +38,89 @@ fn a_crate_uses_only_the_rows_below_its_own() {
     let rows: BTreeMap<&str, usize> = rows
         .flat_map(|(row, names)| names.split(", ").map(move |name| (name, row)))
         .collect();
-    for entry in fs::read_dir(repository().join("host")).unwrap() {
-        let folder = entry.unwrap().path();
-        let name = folder.file_name().unwrap().to_str().unwrap();
-        let manifest = fs::read_to_string(folder.join("Cargo.toml")).unwrap();
-        let manifest: toml::Table = manifest.parse().unwrap();
-        let dependencies = manifest["dependencies"].as_table().unwrap().keys();
-        for used in dependencies.filter_map(|used| used.strip_prefix("manes-")) {
-            assert!(rows[name] < rows[used], "{name} uses {used}");
+    for (name, folder) in crates() {
+        for used in own_dependencies(&folder) {
+            assert!(rows[&*name] < rows[&*used], "{name} uses {used}");
         }
     }
 }
 
+/// Neither as a dependency, also of its tests or its build, nor by including one of their files.
+#[test]
+fn the_core_uses_no_other_group() {
+    let crates = crates();
+    let core = repository().join("host/core");
+    for (name, folder) in crates
+        .iter()
+        .filter(|(_, folder)| folder.starts_with(&core))
+    {
+        let manifest = fs::read_to_string(folder.join("Cargo.toml")).unwrap();
+        for (other, _) in crates
+            .iter()
+            .filter(|(_, folder)| !folder.starts_with(&core))
+        {
+            let is_used =
+                |line: &str| line.split(['.', ' ']).next() == Some(&format!("manes-{other}"));
+            assert!(!manifest.lines().any(is_used), "{name} uses {other}");
+        }
+    }
+    for (path, source) in rust_files(&core) {
+        for group in &GROUPS[1..] {
+            assert!(
+                !source.contains(&format!("../{group}/")),
+                "{} reads a file in {group}",
+                path.display()
+            );
+        }
+    }
+}
+
+const GROUPS: [&str; 4] = ["core", "capabilities", "service", "tools"];
+
+fn children(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+}
+
+/// The folders of all crates of the host, by their names.
+fn crates() -> BTreeMap<String, PathBuf> {
+    let name = |folder: &Path| folder.file_name().unwrap().to_str().unwrap().to_owned();
+    let groups = Vec::from_iter(children(&repository().join("host")));
+    assert_eq!(
+        BTreeSet::from_iter(groups.iter().map(|group| name(group))),
+        GROUPS.map(str::to_owned).into()
+    );
+    groups
+        .iter()
+        .flat_map(|group| children(group))
+        .map(|folder| (name(&folder), folder))
+        .collect()
+}
+
+fn own_dependencies(folder: &Path) -> Vec<String> {
+    let manifest: toml::Table = fs::read_to_string(folder.join("Cargo.toml"))
+        .unwrap()
+        .parse()
+        .unwrap();
+    let all = manifest["dependencies"].as_table().unwrap().keys();
+    all.filter_map(|used| Some(used.strip_prefix("manes-")?.to_owned()))
+        .collect()
+}
+
+fn rust_files(folder: &Path) -> Vec<(PathBuf, String)> {
+    let read = |path: PathBuf| match path.extension() {
+        _ if path.is_dir() => rust_files(&path),
+        Some(ending) if ending == "rs" => vec![(path.clone(), fs::read_to_string(path).unwrap())],
+        _ => Vec::new(),
+    };
+    children(folder).flat_map(read).collect()
+}
+
 #[test]
 fn modules_do_not_use_each_other_in_a_circle() {
-    for entry in fs::read_dir(repository().join("host")).unwrap() {
-        let sources = entry.unwrap().path().join("src");
+    for folder in crates().into_values() {
+        let sources = folder.join("src");
         let circular = circular_uses(uses(&sources, "crate::"));
         assert!(circular.is_empty(), "{}: {circular:?}", sources.display());
     }
@@ -84,34 +151,27 @@ fn circular_uses_are_found() {
 #[test]
 fn only_the_owners_of_the_operating_system_know_which_one_runs() {
     let owners = [
-        "system/src/os",
-        "process/src/confine",
-        "connect",
-        "cli/src/memory.rs",
+        "core/system/src/os",
+        "capabilities/process/src/confine",
+        "capabilities/connect",
+        "tools/cli/src/memory.rs",
     ];
     let host = repository().join("host");
-    let mut paths = vec![host.clone()];
-    while let Some(path) = paths.pop() {
-        if owners.iter().any(|owner| path == host.join(owner)) {
+    for (path, source) in rust_files(&host) {
+        if owners
+            .iter()
+            .any(|owner| path.starts_with(host.join(owner)))
+        {
             continue;
         }
-        if path.is_dir() {
-            paths.extend(
-                fs::read_dir(path)
-                    .unwrap()
-                    .map(|entry| entry.unwrap().path()),
-            );
-        } else if path.extension().is_some_and(|ending| ending == "rs") {
-            let source = fs::read_to_string(&path).unwrap();
-            for word in [
-                "\"/proc",
-                "\"/sys/",
-                "target_os",
-                "libc::",
-                "Resource::Data",
-            ] {
-                assert!(!source.contains(word), "{word} in {}", path.display());
-            }
+        for word in [
+            "\"/proc",
+            "\"/sys/",
+            "target_os",
+            "libc::",
+            "Resource::Data",
+        ] {
+            assert!(!source.contains(word), "{word} in {}", path.display());
         }
     }
 }

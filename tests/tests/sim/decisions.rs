@@ -179,7 +179,8 @@ impl Office {
             .build()?;
         runtime.block_on(self.machine.run_until_cut(async {
             let prepared = PreparedManifest::compile(manes_tests::host::engine(), &manifest)?;
-            let prepared = prepared.with_builtin(Arc::new(self.outside.clone()));
+            let prepared =
+                prepared.with_supplied(crate::with_models(Arc::new(self.outside.clone())));
             let (host, ledger) = boot_with(
                 &self.machine,
                 &self.disk,

@@ -142,3 +142,13 @@ fn hosts_that_share_a_ledger_lose_nothing_and_repeat_nothing() {
     let points = [&CutPoint::ALL[..], &CutPoint::SHARED].concat();
     check(&points, |seed| run(seed, true));
 }
+
+/// The capabilities of a host whose models, and maybe more, come from `models`.
+fn with_models(
+    models: std::sync::Arc<dyn manes_runtime::manifest::BuiltinCapabilities>,
+) -> manes_runtime::Supplied {
+    manes_runtime::Supplied {
+        models: Some(models),
+        ..Default::default()
+    }
+}

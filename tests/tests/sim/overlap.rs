@@ -182,7 +182,7 @@ impl Office {
             .build()?;
         runtime.block_on(self.machine.run_until_cut(async {
             let prepared = PreparedManifest::compile(&engine, &manifest)?
-                .with_builtin(Arc::new(self.outside.clone()));
+                .with_supplied(crate::with_models(Arc::new(self.outside.clone())));
             let (host, ledger) = boot_with(
                 &self.machine,
                 &self.disk,

@@ -121,7 +121,7 @@ impl Desk {
     async fn pay(&self) -> Result<()> {
         let engine = manes_tests::host::engine();
         let prepared = PreparedManifest::compile(engine, &self.manifest)?
-            .with_builtin(Arc::new(ModelFactory::default()));
+            .with_supplied(crate::with_models(Arc::new(ModelFactory::default())));
         let system = System::real();
         let booted = boot_with(&self.machine, &self.disk, system, &self.manifest, prepared);
         let (host, _) = booted.await?;

@@ -18,7 +18,7 @@ mod spare;
 mod transcript;
 mod turn;
 
-pub use setup::{Purpose, Setup};
+pub use setup::Setup;
 pub use site::close;
 pub use spare::keep_spares;
 pub use turn::NativeHost;

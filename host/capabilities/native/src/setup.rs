@@ -3,6 +3,7 @@
 use manes_engine::content::native::BuiltProgram;
 use manes_engine::content::own::BuiltTools;
 use manes_engine::provider::renewable::Renewable;
+use manes_manifest::processes::Purpose;
 use manes_manifest::{Manifest, NativeSection, SecretValue, VariableValue, native_name};
 use manes_policy::grants::{DirectoryAccess, Grants};
 use manes_process::{Layout, Method, OwnFolders};
@@ -13,18 +14,6 @@ use std::sync::Arc;
 /// Only a turn with these values draws the same hashes, and writes the same text, on every machine.
 const FIXED: [(&str, &str); 3] = [("LANG", "C.UTF-8"), ("PYTHONHASHSEED", "0"), ("TZ", "UTC")];
 const SYSTEM_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
-
-/// Why a host runs programs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Purpose {
-    Live,
-    /// A test on a virtual clock. Unless it `is_live`, the program cannot reach the outside.
-    Test {
-        is_live: bool,
-    },
-    /// A recorded turn runs again, and cannot reach the outside.
-    Past,
-}
 
 /// The variables of the section, and the credentials among them.
 type Variables = (BTreeMap<String, String>, Vec<SecretValue>);
@@ -219,11 +208,5 @@ impl Setup {
             memory_bytes: u64::from(self.section.memory_mib) << 20,
             ..Layout::default()
         })
-    }
-}
-
-impl Purpose {
-    pub(crate) const fn is_sealed(self) -> bool {
-        !matches!(self, Self::Live | Self::Test { is_live: true })
     }
 }

@@ -9,31 +9,11 @@ mod source;
 use manes_engine::content::own::{self, ANSWER, CONTINUE, DESCRIBE, RESULT, SERVER, Wanted};
 use manes_engine::provider::BuiltinCapability;
 use manes_engine::providers::tool_source::{reading_tools, tool_server};
-use manes_engine::sandbox::component::CompiledComponent;
-use manes_manifest::{Manifest, OutsideSection};
-use manes_policy::grants::Grants;
+use manes_manifest::OutsideSection;
+use manes_manifest::processes::{Agent, Machine};
 use manes_policy::wildcard::matches_text;
 use pool::Pool;
 use source::OwnTools;
-use std::collections::BTreeMap;
-use std::path::Path;
-
-/// The parts of a deployment that decide about its own tools.
-#[derive(Debug, Clone, Copy)]
-pub struct Agent<'a> {
-    pub name: &'a str,
-    pub component: &'a CompiledComponent,
-    pub grants: &'a Grants,
-    pub config: &'a BTreeMap<String, String>,
-}
-
-/// The machine on which outside code runs.
-#[derive(Debug, Clone, Copy)]
-pub struct Machine<'a> {
-    pub manifest: &'a Manifest,
-    /// The folder with the keys of the host.
-    pub home: Option<&'a Path>,
-}
 
 /// The server of an agent. Without a machine, as in a test, it starts no process.
 ///

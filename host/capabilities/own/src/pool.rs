@@ -1,11 +1,11 @@
 //! The processes of one deployment. They start when calls need them, and the gate bounds their number.
 
 use crate::process::Process;
-use crate::{Agent, Machine};
 use manes_engine::content::own::BuiltProcess;
 use manes_engine::deploy::VARIABLE_SETTINGS;
 use manes_engine::provider::renewable::Renewable;
 use manes_engine::scheduling::gate::Gate;
+use manes_manifest::processes::{Agent, Machine};
 use manes_manifest::{OutsideSection, SecretValue, outside_name};
 use manes_process::{Confinement, Launch, Network, installed, unpack};
 use parking_lot::{Mutex, MutexGuard};

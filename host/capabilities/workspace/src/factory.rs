@@ -49,11 +49,6 @@ impl Workspaces {
         }
     }
 
-    /// Ends the sandboxes of a user whose attempts have ended. No record of their workspaces follows.
-    pub async fn forget(&self, user: UserId) {
-        self.seats.end(user).await;
-    }
-
     fn server(&self, manifest: &Manifest, name: &str) -> Result<Arc<dyn ProviderFactory>, String> {
         let mut sites = self.sites.lock();
         let is_same = |site: &&Arc<Site>| {
@@ -111,6 +106,10 @@ impl BuiltinCapabilities for Workspaces {
                 .map_err(|why| format!("[workspace.{name}]: {why}"))
         };
         Box::pin(async move { manifest.workspace.keys().map(server).collect() })
+    }
+
+    fn forget(&self, user: UserId) -> BoxFuture<'_, ()> {
+        Box::pin(self.seats.end(user))
     }
 }
 

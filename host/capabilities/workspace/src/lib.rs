@@ -10,18 +10,15 @@
 //! | `turns`, `seats`, `sandbox`, `wire` | who may use a sandbox, the running ones, and the host's end of each |
 //! | `attendant` | the first process of a sandbox. It alone touches the files, so every link resolves inside |
 //! | `patch`, `export` | the difference between two states, and the files of one in a folder |
-//! | `history` | the records: writing them, the state at any moment, and what must not be erased |
-//! | `tree`, `scan`, `unpack` | files as values, and their way from and to a folder |
+//! | `scan`, `unpack` | the way from a folder to the values of [`manes_files`], and back |
 //! | `git_index`, `skip` | what git tracks, and what the manifest leaves out |
 
 mod answer;
 mod attendant;
 mod call;
-mod error;
 mod export;
 mod factory;
 mod git_index;
-pub mod history;
 mod image;
 mod layout;
 pub mod patch;
@@ -32,14 +29,14 @@ mod site;
 mod skip;
 mod template;
 mod tools;
-pub mod tree;
 mod turns;
 mod unpack;
 mod wire;
 
 pub use attendant::attend;
-pub use error::WorkspaceError;
 pub use export::{Exported, export};
 pub use factory::Workspaces;
+use manes_files::error;
+pub use manes_files::{WorkspaceError, history, tree};
 pub use site::try_sandbox;
 pub use tools::{READING, list as tools};

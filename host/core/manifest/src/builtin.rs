@@ -6,6 +6,7 @@ use manes_engine::content::pictures::Picture;
 use manes_engine::provider::embedding::Embedder;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::shared::live_text::LiveText;
+use manes_format::ids::UserId;
 use manes_policy::grants::Grants;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -54,6 +55,11 @@ pub trait BuiltinCapabilities: Send + Sync + Debug {
     /// Reads an attached file. `None` for capabilities without a reader.
     fn read_attachment<'a>(&'a self, _file: &'a Picture) -> Option<BoxFuture<'a, ReadAttachment>> {
         None
+    }
+
+    /// Ends what it runs for a user whose attempts have ended. No record about that user follows.
+    fn forget(&self, _user: UserId) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
     }
 
     /// The text of models, while it arrives. `None` for capabilities without models.

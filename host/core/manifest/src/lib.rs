@@ -28,6 +28,7 @@ mod order;
 mod outside;
 mod partition;
 mod place;
+pub mod processes;
 mod program;
 mod project;
 mod read;

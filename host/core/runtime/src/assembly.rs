@@ -1,6 +1,7 @@
 //! Builds what runs from the body of a deployment and from what this machine adds. The leader and its workers both do it here, so
 //! an agent is the same on every host.
 
+use crate::manifest::processes::{Agent, Machine, Processes, Purpose};
 use manes_engine::content::{native, own};
 use manes_engine::deploy::{Deployment, DeploymentBody};
 use manes_engine::interface::WitError;
@@ -9,11 +10,11 @@ use manes_engine::provider::{Capabilities, GrantedFolders, HostProviders, Provid
 use manes_engine::providers::{ComponentCapability, ToolCapability, component_servers};
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
-use manes_native::{NativeHost, Purpose, Setup};
-use manes_own::{Agent, Machine};
 use manes_policy::grants::EffectClaims;
 use std::any::Any;
 use std::sync::Arc;
+
+const NO_PROCESSES: &str = "this host runs no code outside of the sandbox";
 
 /// What a deployment needs from its host.
 pub(crate) struct Parts {
@@ -76,6 +77,7 @@ pub(crate) fn tools(
 
 /// Adds the tools of an agent's own program to its capabilities, if its section names any.
 pub(crate) fn add_own_tools(
+    processes: Option<&dyn Processes>,
     capabilities: &mut Capabilities,
     agent: Agent<'_>,
     machine: Option<Machine<'_>>,
@@ -88,7 +90,8 @@ pub(crate) fn add_own_tools(
             Ok(())
         };
     }
-    let server: Arc<dyn ProviderFactory> = Arc::new(manes_own::server(agent, machine)?);
+    let server: Arc<dyn ProviderFactory> =
+        Arc::new(processes.ok_or(NO_PROCESSES)?.own_tools(agent, machine)?);
     for provider in capabilities.values_mut() {
         if let Some(tools) = (&**provider as &dyn Any).downcast_ref::<ToolCapability>() {
             *provider = Arc::new(
@@ -103,6 +106,7 @@ pub(crate) fn add_own_tools(
 
 /// What runs the agent's native program, if it has one. The component and the manifest must agree about the mode.
 pub(crate) fn native_host(
+    processes: Option<&dyn Processes>,
     agent: Agent<'_>,
     machine: Option<Machine<'_>>,
     purpose: Purpose,
@@ -112,12 +116,10 @@ pub(crate) fn native_host(
         machine.filter(|_| agent.config.contains_key(native::SETTING)),
     ) {
         (None, None) => Ok(None),
-        (Some(built), Some(Machine { manifest, home })) => {
-            let setup = Setup::new(manifest, agent.name, home, purpose)?;
-            let setup = setup.with_tools(agent.component.own_tools().cloned());
-            setup.check(built)?;
-            Ok(Some(Arc::new(NativeHost(Arc::new(setup)))))
-        }
+        (Some(built), Some(machine)) => processes
+            .ok_or(NO_PROCESSES)?
+            .native_program(agent, built, machine, purpose)
+            .map(Some),
         (Some(_), None) => Err(format!(
             "its program was built to run outside of the sandbox, which only {} allows; run `manes build`",
             native::section(agent.name)

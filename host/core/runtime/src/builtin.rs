@@ -1,5 +1,6 @@
-//! The list of the built-in capabilities that are a part of the host. Crates beside the runtime, such as `llm`, add theirs
-//! through `PreparedManifest::with_builtin`.
+//! The list of all built-in capabilities, in [`all`].
+//!
+//! Beside them, the engine answers WASI and `manes:agent` for every component, and one provider offers the tools of all sources.
 
 mod keyvalue;
 mod memory;
@@ -10,6 +11,7 @@ pub(crate) mod tasks;
 
 use crate::activation::HostContext;
 use crate::behavior::Behaviors;
+use crate::manifest::processes::Processes;
 use crate::manifest::{BuiltinCapabilities, EmbeddingModels, Manifest};
 use crate::people::PeopleFactory;
 use crate::proving::TaskReplayer;
@@ -21,19 +23,66 @@ use proofs::Prover;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::future::ready;
+use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::mpsc::WeakSender;
 
 pub(crate) use keyvalue::has_interface as has_keyvalue;
 
-/// The capabilities of the host itself.
-pub(crate) fn of_host(
-    context: &HostContext,
-    router: WeakSender<RouterCommand>,
-    behaviors: Arc<Behaviors>,
-    replayer: Arc<TaskReplayer>,
-    embedders: Option<Arc<dyn EmbeddingModels>>,
-) -> [Arc<dyn BuiltinCapabilities>; 7] {
+/// The capabilities that crates outside of the core supply. A host offers only those that it is given.
+#[derive(Debug, Default, Clone)]
+pub struct Supplied {
+    pub models: Option<Arc<dyn BuiltinCapabilities>>,
+    pub mcp: Option<Arc<dyn BuiltinCapabilities>>,
+    pub web_apis: Option<Arc<dyn BuiltinCapabilities>>,
+    pub documents: Option<Arc<dyn BuiltinCapabilities>>,
+    pub skills: Option<Arc<dyn BuiltinCapabilities>>,
+    /// Creates the model of `[memory]`. Without it, the memory searches only by words.
+    pub embedders: Option<Arc<dyn EmbeddingModels>>,
+    /// Runs workspaces, the own tools of programs, and native programs. The last two belong to one agent, so `assembly` adds them.
+    pub processes: Option<Arc<dyn Processes>>,
+}
+
+impl Supplied {
+    /// Those that need no ledger, so that a worker can create them too.
+    pub fn services(&mut self) -> impl Iterator<Item = &mut Arc<dyn BuiltinCapabilities>> {
+        [
+            &mut self.models,
+            &mut self.mcp,
+            &mut self.web_apis,
+            &mut self.documents,
+            &mut self.skills,
+        ]
+        .into_iter()
+        .flatten()
+    }
+}
+
+/// What the capabilities need from their host.
+pub(crate) struct Surroundings<'a> {
+    pub(crate) context: &'a HostContext,
+    pub(crate) router: WeakSender<RouterCommand>,
+    pub(crate) behaviors: Arc<Behaviors>,
+    pub(crate) replayer: Arc<TaskReplayer>,
+    /// The folders of the ledger and the keys.
+    pub(crate) hidden: Vec<PathBuf>,
+    /// True in a test, where nothing reaches the outside.
+    pub(crate) is_sealed: bool,
+}
+
+/// All built-in capabilities of a host.
+pub(crate) fn all(
+    mut supplied: Supplied,
+    host: Surroundings<'_>,
+) -> Vec<Arc<dyn BuiltinCapabilities>> {
+    let Surroundings {
+        context,
+        router,
+        behaviors,
+        replayer,
+        hidden,
+        is_sealed,
+    } = host;
     let prover = Prover {
         router: router.clone(),
         ledger: context.ledger.clone(),
@@ -42,10 +91,11 @@ pub(crate) fn of_host(
     let (entries, plans) = (context.memory.clone(), context.memory.clone());
     let ledger = context.ledger.clone();
     let writer = crate::activation::memory_writer::MemoryWriter::of(context);
-    [
+    let mut all = Vec::from_iter(supplied.services().map(|service| service.clone()));
+    let of_core: [Arc<dyn BuiltinCapabilities>; 7] = [
         Arc::new(memory::MemoryFactory {
             memory: entries,
-            embedders,
+            embedders: supplied.embedders,
         }),
         Arc::new(PeopleFactory),
         if_imported(keyvalue::STORE, move || {
@@ -57,7 +107,14 @@ pub(crate) fn of_host(
             peers::capability(router.clone(), behaviors.clone())
         }),
         if_imported(PROOFS, move || proofs::capability(prover.clone())),
-    ]
+    ];
+    all.extend(of_core);
+    all.extend(
+        supplied
+            .processes
+            .map(|processes| processes.workspaces(context.ledger.clone(), hidden, is_sealed)),
+    );
+    all
 }
 
 /// A capability, unless the contract of Manes cannot be read.

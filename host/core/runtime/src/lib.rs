@@ -28,4 +28,5 @@ pub mod turns;
 pub mod versions;
 pub mod workers;
 
+pub use builtin::Supplied;
 pub use manes_manifest::{self as manifest, did_you_mean};

@@ -21,6 +21,7 @@ use crate::activation::unfinished;
 use crate::assembly;
 use crate::attempt_record::AttemptRecord;
 use crate::manifest::Manifest;
+use crate::manifest::processes::{Agent, Machine, Processes, Purpose};
 use compare::is_imposed;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::{self, AttemptResult};
@@ -39,8 +40,6 @@ use manes_format::ids::Digest;
 use manes_format::record::EndStatus;
 use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
-use manes_native::Purpose;
-use manes_own::{Agent, Machine};
 use manes_policy::cursor::{Divergence, ReplayCursor};
 use manes_system::System;
 use plan::{Mode, Plan};
@@ -98,8 +97,8 @@ pub struct Replayer {
     replacement: Option<Arc<CompiledComponent>>,
     /// The number of the call before which each attempt stops.
     until: Option<u64>,
-    /// The manifest and the home folder with which native programs run too.
-    programs: Option<(Manifest, PathBuf)>,
+    /// What runs native programs too, with its manifest and its home folder.
+    programs: Option<(Arc<dyn Processes>, Manifest, PathBuf)>,
     /// The project whose agents run instead of the recorded ones.
     current: Option<current::Project>,
     /// True if the lines of the guests go to the log of this process.
@@ -144,9 +143,14 @@ impl Replayer {
 
     /// Also runs each native program against its record, with the libraries and the folders of this manifest.
     #[must_use]
-    pub fn with_programs(self, manifest: Manifest, home: PathBuf) -> Self {
+    pub fn with_programs(
+        self,
+        processes: Arc<dyn Processes>,
+        manifest: Manifest,
+        home: PathBuf,
+    ) -> Self {
         Self {
-            programs: Some((manifest, home)),
+            programs: Some((processes, manifest, home)),
             ..self
         }
     }
@@ -167,7 +171,7 @@ impl Replayer {
     }
 
     fn native_host(&self, deployment: &Deployment) -> Result<Option<Arc<dyn ProgramHost>>, String> {
-        let Some((manifest, home)) = &self.programs else {
+        let Some((processes, manifest, home)) = &self.programs else {
             return Ok(None);
         };
         let Deployment {
@@ -182,6 +186,7 @@ impl Replayer {
             home: Some(home),
         };
         assembly::native_host(
+            Some(&**processes),
             Agent {
                 name,
                 component,

@@ -112,7 +112,9 @@ impl Builder {
             .context("the ledger's folder was removed")?;
         let listener = socket::listen(&control)?;
         let services = Services::new(Some(&folders.home));
-        let prepared = services.add_to(prepared.with_providers(Arc::new(providers)));
+        let prepared = prepared
+            .with_providers(Arc::new(providers))
+            .with_supplied(services.all());
         let started =
             runtime::Host::start_prepared(ledger, wasm, System::real(), manifest.clone(), prepared)
                 .await;

@@ -3,8 +3,10 @@
 pub mod files;
 pub mod helpers;
 pub mod paths;
+mod processes;
 mod services;
 
+pub use processes::ConfinedProcesses;
 pub use services::{Services, described_tools};
 
 use anyhow::Context as _;

@@ -1,12 +1,13 @@
 //! Models and the sources of tools.
 
+use crate::ConfinedProcesses;
 use manes_documents::DocumentsFactory;
 use manes_llm::{EmbedderFactory, ModelFactory};
 use manes_mcp::{AcceptedTools, McpFactory};
 use manes_openapi::{OpenApiFactory, Operation, Spec};
 use manes_policy::grants::Catalog;
-use manes_runtime::host::PreparedManifest;
-use manes_runtime::manifest::{BuiltinCapabilities, Manifest};
+use manes_runtime::Supplied;
+use manes_runtime::manifest::Manifest;
 use manes_skills::SkillsFactory;
 use manes_system::os;
 use std::path::Path;
@@ -40,24 +41,18 @@ impl Services {
         }
     }
 
+    /// All that a host gets from outside of the core.
     #[must_use]
-    pub fn all(&self) -> Vec<Arc<dyn BuiltinCapabilities>> {
-        vec![
-            self.models.clone(),
-            self.mcp.clone(),
-            self.apis.clone(),
-            self.documents.clone(),
-            Arc::new(SkillsFactory),
-        ]
-    }
-
-    /// Gives all services to a host that is about to start.
-    #[must_use]
-    pub fn add_to(&self, prepared: PreparedManifest) -> PreparedManifest {
-        self.all().into_iter().fold(
-            prepared.with_embedders(Arc::new(EmbedderFactory)),
-            PreparedManifest::with_builtin,
-        )
+    pub fn all(&self) -> Supplied {
+        Supplied {
+            models: Some(self.models.clone()),
+            mcp: Some(self.mcp.clone()),
+            web_apis: Some(self.apis.clone()),
+            documents: Some(self.documents.clone()),
+            skills: Some(Arc::new(SkillsFactory)),
+            embedders: Some(Arc::new(EmbedderFactory)),
+            processes: Some(Arc::new(ConfinedProcesses)),
+        }
     }
 
     /// Ends the programs that the services have started.

@@ -302,7 +302,10 @@ async fn start(
         wasm,
         system,
         manifest.clone(),
-        services().add_to(prepared.with_own(own).with_providers(providers)),
+        prepared
+            .with_own(own)
+            .with_providers(providers)
+            .with_supplied(services().all()),
     )
     .await;
     let host = started.map_err(|error| with_manifest_line(&manifest, error))?;

@@ -178,7 +178,10 @@ impl Cluster {
             providers.clone(),
             leaving,
         )?
-        .with_services(self.project.file.path().into(), vec![services.clone()])
+        .with_services(
+            self.project.file.path().into(),
+            crate::with_models(services.clone()),
+        )
         .with_system(system.clone());
         drop(entered);
         let process = Process {
@@ -214,7 +217,7 @@ impl Cluster {
             .project
             .prepared
             .clone()
-            .with_builtin(process.services.clone())
+            .with_supplied(crate::with_models(process.services.clone()))
             .with_providers(process.providers.clone());
         let host = process.runtime.block_on(async {
             let system = process.system.clone();

@@ -57,7 +57,7 @@ pub async fn compact(
         Ok(kept.contains(&flow)
             || ledger.positions(&RecordQuery::Flow(flow))?.last() >= Some(&until))
     };
-    current.extend(manes_workspace::history::needed(ledger, stays)?);
+    current.extend(manes_files::history::needed(ledger, stays)?);
     for segment in first.. {
         let Some(flows) = ledger.old_flows(segment, until)? else {
             break;

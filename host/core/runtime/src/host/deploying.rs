@@ -10,6 +10,7 @@ use super::registry::{DeploymentSettings, Registry, body};
 use super::results::ResultTopics;
 use super::{Host, HostError};
 use crate::assembly::{self, Parts};
+use crate::manifest::processes::{Agent, Machine, Purpose};
 use crate::manifest::{Manifest, RuleProblem};
 use crate::versions::Version;
 use manes_api::CapabilityView;
@@ -22,8 +23,6 @@ use manes_engine::providers::script::OUTSIDE;
 use manes_engine::providers::{ComponentCapability, ToolCapability, check_toolbox, with_stubs};
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
-use manes_native::Purpose;
-use manes_own::{Agent, Machine};
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
 use manes_policy::grants::{Catalog, EffectClaims, Functions, Grants};
@@ -321,10 +320,15 @@ impl Host {
             },
             (Some(_), Some(_)) => Purpose::Past,
         };
-        let native =
-            assembly::add_own_tools(&mut capabilities, agent, runs_outside.then_some(machine))
-                .and_then(|()| assembly::native_host(agent, Some(machine), purpose))
-                .map_err(|why| HostError::Other(format!("[agent.{name}]: {why}")))?;
+        let processes = self.processes.as_deref();
+        let native = assembly::add_own_tools(
+            processes,
+            &mut capabilities,
+            agent,
+            runs_outside.then_some(machine),
+        )
+        .and_then(|()| assembly::native_host(processes, agent, Some(machine), purpose))
+        .map_err(|why| HostError::Other(format!("[agent.{name}]: {why}")))?;
         let limits = section.limits_for(loaded.bytes);
         let results = plan.results.published_with(grants);
         let settings = DeploymentSettings::of_agent(section, limits, results, &manifest);

@@ -150,7 +150,9 @@ impl Host {
         while self.open_among(flows.clone()).await?.1 {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
-        self.workspaces.forget(user).await;
+        for builtin in &self.builtin {
+            builtin.forget(user).await;
+        }
         let UserRecords { bodies, dead, .. } = self.records_of(user, &flows).await?;
         if !dead.is_empty() {
             let dismissals = dead

@@ -7,11 +7,11 @@ use crate::activation::undoing;
 use crate::attempt_record::{AttemptRecord, attempts_of};
 use crate::query::FlowRecord;
 use manes_engine::shared::inherited_tasks::key_in_fork;
+use manes_files::WorkspaceError;
+use manes_files::history::{CallId, FlowHistory};
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::record::EndStatus;
 use manes_ledger::records::Records;
-use manes_workspace::WorkspaceError;
-use manes_workspace::history::{CallId, FlowHistory};
 
 /// An attempt, and the call from which it continues.
 #[derive(Debug, Clone, Copy)]

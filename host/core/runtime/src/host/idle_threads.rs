@@ -66,7 +66,7 @@ impl Host {
     async fn threads_with_content(&self, before: u64) -> Result<BTreeSet<ThreadPrefix>, HostError> {
         let mut threads = self.memory().entries().await?.threads()?;
         self.each_change_of_thread(|prefix, _| threads.extend([prefix]))?;
-        for (user, thread) in manes_workspace::history::threads(self.ledger())? {
+        for (user, thread) in manes_files::history::threads(self.ledger())? {
             threads.extend(ThreadPrefix::of_names(user.as_deref(), &thread));
         }
         let roots = self.ledger().positions(&RecordQuery::Roots {
@@ -156,7 +156,7 @@ impl Host {
                 records.push(self.removal(key, version, thread.user));
             }
             if let Some(id) = thread.id {
-                records.extend(manes_workspace::history::ends(ledger, id, self.now_ns())?);
+                records.extend(manes_files::history::ends(ledger, id, self.now_ns())?);
             }
             prefixes.push(prefix);
             all_flows.extend(flows);

@@ -4,7 +4,8 @@
 use super::HostError;
 use super::dependencies::{GrantedComponent, check_imported};
 use super::folder_grants::{self, ProtectedFolders};
-use crate::manifest::{BuiltinCapabilities, EmbeddingModels, Manifest};
+use crate::Supplied;
+use crate::manifest::Manifest;
 use manes_engine::deploy;
 use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::HostProviders;
@@ -162,10 +163,7 @@ pub struct PreparedManifest {
     pub(super) given: NamedComponents,
     /// The providers of the host, if they are not the usual ones.
     pub(super) providers: Option<Arc<HostProviders>>,
-    /// Creates the built-in capabilities that depend on the manifest.
-    pub(super) builtin: Vec<Arc<dyn BuiltinCapabilities>>,
-    /// Creates the model of `[memory]`.
-    pub(super) embedders: Option<Arc<dyn EmbeddingModels>>,
+    pub(super) supplied: Supplied,
     /// Stubs that answer calls instead of the agents' providers.
     pub(super) script: Option<Arc<StubScript>>,
     pub(super) stubbed_tools: Catalog,
@@ -209,17 +207,10 @@ impl PreparedManifest {
         self
     }
 
-    /// Adds built-in capabilities that depend on the manifest.
+    /// Sets the capabilities from outside of the core.
     #[must_use]
-    pub fn with_builtin(mut self, builtin: Arc<dyn BuiltinCapabilities>) -> Self {
-        self.builtin.push(builtin);
-        self
-    }
-
-    /// Lets the memory use its embedding model. Otherwise it searches only by words.
-    #[must_use]
-    pub fn with_embedders(mut self, embedders: Arc<dyn EmbeddingModels>) -> Self {
-        self.embedders = Some(embedders);
+    pub fn with_supplied(mut self, supplied: Supplied) -> Self {
+        self.supplied = supplied;
         self
     }
 

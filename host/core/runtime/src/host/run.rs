@@ -13,6 +13,7 @@ use crate::activation::HostContext;
 use crate::activation::replaced::ActiveGrants;
 use crate::behavior::Behaviors;
 use crate::builtin;
+use crate::manifest::processes::Processes;
 use crate::manifest::{BuiltinCapabilities, Manifest};
 use crate::proving::TaskReplayer;
 use crate::router::{self, AgentView, FullQueue, RouterCommand, RouterError, Routes};
@@ -33,7 +34,6 @@ use manes_ledger::{Ledger, LedgerError};
 use manes_memory::Memory;
 use manes_policy::topic::{Topic, TopicError};
 use manes_system::System;
-use manes_workspace::Workspaces;
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -76,7 +76,7 @@ pub struct Host {
     pub(super) context: HostContext,
     /// Creates the built-in capabilities for a manifest.
     pub(super) builtin: Vec<Arc<dyn BuiltinCapabilities>>,
-    pub(super) workspaces: Arc<Workspaces>,
+    pub(super) processes: Option<Arc<dyn Processes>>,
     /// Stubs that answer calls instead of the agents' providers, in a test.
     pub(super) script: Option<Arc<StubScript>>,
     pub(super) stubbed_tools: manes_policy::grants::Catalog,
@@ -181,28 +181,16 @@ impl Host {
         } = router::start(context.clone(), manifest.results.clone())?;
         let behaviors = Behaviors::new(context.ledger.clone(), context.memory.clone());
         let behaviors = Arc::new(behaviors);
-        let replayer = Arc::new(TaskReplayer::new(wasm.clone()));
-        let own = builtin::of_host(
-            &context,
-            commands.downgrade(),
-            behaviors.clone(),
-            replayer,
-            prepared.embedders.clone(),
-        );
-        let hidden = prepared
-            .own
-            .ledger
-            .iter()
-            .chain(&prepared.own.home)
-            .cloned()
-            .collect();
-        let workspaces = Arc::new(Workspaces::new(
-            context.ledger.clone(),
-            hidden,
-            prepared.script.is_some(),
-        ));
-        let mut builtin = [&prepared.builtin[..], &own].concat();
-        builtin.push(workspaces.clone());
+        let own = &prepared.own;
+        let surroundings = builtin::Surroundings {
+            context: &context,
+            router: commands.downgrade(),
+            behaviors: behaviors.clone(),
+            replayer: Arc::new(TaskReplayer::new(wasm.clone())),
+            hidden: own.ledger.iter().chain(&own.home).cloned().collect(),
+            is_sealed: prepared.script.is_some(),
+        };
+        let builtin = builtin::all(prepared.supplied.clone(), surroundings);
         let text = builtin.iter().find_map(|builtin| builtin.text()).cloned();
         let workers = WorkerSessions::new(context.clone(), wasm.fingerprint(), text, workers);
         let ended = Arc::new(AtomicBool::new(false));
@@ -211,7 +199,7 @@ impl Host {
             wasm,
             context,
             builtin,
-            workspaces,
+            processes: prepared.supplied.processes.clone(),
             script: prepared.script.clone(),
             stubbed_tools: prepared.stubbed_tools.clone(),
             own: prepared.own.clone(),
@@ -238,24 +226,7 @@ impl Host {
             router: Mutex::new(Some(router)),
             ended,
         };
-        if host.context.ledger.derived().is_some() {
-            let ledger = &host.context.ledger;
-            let is_simulated = host.context.system.clock.is_simulated();
-            tokio::spawn(super::snapshots::store_regularly(
-                ledger.durable(),
-                Arc::downgrade(ledger),
-                is_simulated,
-            ));
-        }
-        let mut to_prepare = host.context.providers.capabilities.clone();
-        if host.needs_wasi() {
-            to_prepare.push(host.context.providers.wasi.clone());
-        }
-        if !to_prepare.is_empty() {
-            tokio::task::spawn_blocking(move || {
-                to_prepare.iter().for_each(|provider| provider.prepare());
-            });
-        }
+        host.start_preparations();
         match host.deploy_all().await {
             Ok(()) => {
                 if let Err(error) = host.finish_forgetting().await {
@@ -271,6 +242,28 @@ impl Host {
                 let _ = host.stop().await;
                 Err(error)
             }
+        }
+    }
+
+    /// Begins to store snapshots, and to prepare providers for their first call.
+    fn start_preparations(&self) {
+        if self.context.ledger.derived().is_some() {
+            let ledger = &self.context.ledger;
+            let is_simulated = self.context.system.clock.is_simulated();
+            tokio::spawn(super::snapshots::store_regularly(
+                ledger.durable(),
+                Arc::downgrade(ledger),
+                is_simulated,
+            ));
+        }
+        let mut to_prepare = self.context.providers.capabilities.clone();
+        if self.needs_wasi() {
+            to_prepare.push(self.context.providers.wasi.clone());
+        }
+        if !to_prepare.is_empty() {
+            tokio::task::spawn_blocking(move || {
+                to_prepare.iter().for_each(|provider| provider.prepare());
+            });
         }
     }
 

@@ -8,7 +8,7 @@ mod remote;
 
 use super::message::{AttemptMessage, FromWorker, PROTOCOL, Ticket, ToWorker, WorkerInfo};
 use super::wire::open;
-use crate::manifest::BuiltinCapabilities;
+use crate::Supplied;
 use crate::people::PeopleFactory;
 use crate::proof::TaskProver;
 use connection::Connection;
@@ -130,6 +130,7 @@ impl Worker {
                 manifest_file: None,
                 last_manifest: Default::default(),
                 services: vec![Arc::new(PeopleFactory)],
+                processes: None,
             },
             threads: AgentThreads::new()?,
             state: Mutex::default(),
@@ -150,13 +151,12 @@ impl Worker {
 
     /// Lets the worker use the models, servers and credentials in a manifest. It reads the file for each deployment.
     #[must_use]
-    pub fn with_services(
-        mut self,
-        manifest_file: PathBuf,
-        services: Vec<Arc<dyn BuiltinCapabilities>>,
-    ) -> Self {
+    pub fn with_services(mut self, manifest_file: PathBuf, mut supplied: Supplied) -> Self {
         self.deployments.manifest_file = Some(manifest_file);
-        self.deployments.services.extend(services);
+        self.deployments
+            .services
+            .extend(supplied.services().map(|service| service.clone()));
+        self.deployments.processes = supplied.processes;
         self
     }
 

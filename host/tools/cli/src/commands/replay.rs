@@ -78,7 +78,11 @@ async fn replay_from(
     }
     // The current files of a native program matter only if it runs.
     if args.program || (args.current && args.until.is_none()) {
-        replayer = replayer.with_programs(context::manifest(global)?, paths::home()?);
+        replayer = replayer.with_programs(
+            std::sync::Arc::new(manes_wiring::ConfinedProcesses),
+            context::manifest(global)?,
+            paths::home()?,
+        );
     }
     let progress = Progress::with_parts("replaying", attempts.len());
     let step = || progress.step();

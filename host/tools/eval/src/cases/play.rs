@@ -261,18 +261,12 @@ impl CaseRunner {
                 functions,
             ));
         }
-        let mut prepared = prepared
-            .with_builtin(self.parts.services.documents.clone())
-            .with_builtin(Arc::new(manes_skills::SkillsFactory));
-        if reads_are_real || has_scripts {
-            prepared = prepared.with_builtin(self.parts.services.models.clone());
-        }
+        let mut supplied = self.parts.services.all();
         if reads_are_real {
             script = script.with_real_reads();
-            prepared = prepared
-                .with_embedders(Arc::new(manes_llm::EmbedderFactory))
-                .with_builtin(self.parts.services.mcp.clone())
-                .with_builtin(self.parts.services.apis.clone());
+        } else {
+            supplied.models.take_if(|_| !has_scripts);
+            (supplied.mcp, supplied.web_apis, supplied.embedders) = (None, None, None);
         }
         let script = Arc::new(script);
         let mut providers = self.parts.providers.clone();
@@ -295,6 +289,7 @@ impl CaseRunner {
             system,
             manifest.clone(),
             prepared
+                .with_supplied(supplied)
                 .with_providers(providers)
                 .with_stubbed_tools(manes_wiring::described_tools(&manifest).await)
                 .with_script(script.clone()),

@@ -125,8 +125,7 @@ impl<'a> Comparison<'a> {
         });
         let services = Services {
             providers: parts.providers,
-            builtin: parts.services.all(),
-            embedders: Arc::new(manes_llm::EmbedderFactory),
+            supplied: parts.services.all(),
         };
         let runner = TurnRunner::new(reader, parts.wasm, services, options.clone())?;
         let new = runner.version(plan.changed.unwrap_or(plan.files))?;

@@ -1,8 +1,9 @@
 //! Lets the many hosts of one version share its models and servers.
 
 use manes_engine::provider::{BoxFuture, HostProviders, ProviderFactory};
+use manes_runtime::Supplied;
 use manes_runtime::host::PreparedManifest;
-use manes_runtime::manifest::{BuiltinCapabilities, EmbeddingModels, Manifest};
+use manes_runtime::manifest::{BuiltinCapabilities, Manifest};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::OnceCell;
@@ -13,29 +14,24 @@ type Created = Result<Vec<Arc<dyn ProviderFactory>>, String>;
 #[derive(Debug)]
 pub(super) struct Services {
     pub(super) providers: Arc<HostProviders>,
-    pub(super) builtin: Vec<Arc<dyn BuiltinCapabilities>>,
-    pub(super) embedders: Arc<dyn EmbeddingModels>,
+    pub(super) supplied: Supplied,
 }
 
 impl Services {
     /// The same services for a single manifest.
     pub(super) fn shared(&self) -> Self {
-        let once = |builtin: &Arc<dyn BuiltinCapabilities>| {
-            Arc::new(Once(builtin.clone(), OnceCell::new())) as _
-        };
+        let mut supplied = self.supplied.clone();
+        for service in supplied.services() {
+            *service = Arc::new(Once(service.clone(), OnceCell::new()));
+        }
         Self {
             providers: self.providers.clone(),
-            builtin: self.builtin.iter().map(once).collect(),
-            embedders: self.embedders.clone(),
+            supplied,
         }
     }
 
     pub(super) fn prepared(&self) -> PreparedManifest {
-        let prepared = PreparedManifest::default().with_embedders(self.embedders.clone());
-        self.builtin
-            .iter()
-            .cloned()
-            .fold(prepared, PreparedManifest::with_builtin)
+        PreparedManifest::default().with_supplied(self.supplied.clone())
     }
 }
 

@@ -6,6 +6,7 @@
 use super::recorded::RecordedDeployments;
 use super::remote::RemoteCapability;
 use crate::assembly::{self, Parts};
+use crate::manifest::processes::{Agent, Machine, Processes, Purpose};
 use crate::manifest::{BuiltinCapabilities, Manifest, NativeSection, OutsideSection, text_file};
 use crate::workers::message::{PrepareMessage, ToolServer};
 use futures_util::future::BoxFuture;
@@ -17,8 +18,6 @@ use manes_engine::providers::introspection::{self, Introspection};
 use manes_engine::providers::{ComponentCapability, ToolCapability};
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
-use manes_native::Purpose;
-use manes_own::{Agent, Machine};
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
 use manes_policy::grants::{Grants, HttpGrant};
@@ -60,6 +59,7 @@ pub(super) struct DeploymentFactory {
     /// A manifest with thousands of agents must not be parsed for each of them.
     pub(super) last_manifest: Mutex<Option<Arc<Manifest>>>,
     pub(super) services: Vec<Arc<dyn BuiltinCapabilities>>,
+    pub(super) processes: Option<Arc<dyn Processes>>,
 }
 
 impl DeploymentFactory {
@@ -156,6 +156,7 @@ impl Plan<'_> {
             hosts,
             ..
         } = self.agent;
+        let processes = self.factory.processes.as_deref();
         let sections = |config: &_| {
             (
                 OutsideSection::in_settings(config),
@@ -205,8 +206,8 @@ impl Plan<'_> {
             grants,
             config,
         };
-        assembly::add_own_tools(&mut parts.capabilities, agent, machine)?;
-        assembly::native_host(agent, machine, Purpose::Live)
+        assembly::add_own_tools(processes, &mut parts.capabilities, agent, machine)?;
+        assembly::native_host(processes, agent, machine, Purpose::Live)
     }
 
     fn read_secrets(&mut self) -> Result<SendableSecrets, String> {
@@ -348,9 +349,12 @@ impl Plan<'_> {
             return Ok(built_in.clone());
         }
         let manifest = self.manifest()?;
-        if manifest.workspace.contains_key(name) {
+        if let Some(processes) = &factory.processes
+            && manifest.workspace.contains_key(name)
+        {
             // As the leader, this host would run its commands.
-            Box::pin(manes_workspace::try_sandbox(manifest, name))
+            processes
+                .try_workspace(manifest, name)
                 .await
                 .map_err(|why| format!("[workspace.{name}]: {why}"))?;
             return Err(Refusal::Pinned(format!(

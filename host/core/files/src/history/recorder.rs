@@ -17,18 +17,18 @@ use std::collections::HashSet;
 const BATCH_BYTES: usize = 1 << 20;
 const BATCH_RECORDS: usize = 1024;
 
-pub(crate) struct Recorder<'a> {
+pub struct Recorder<'a> {
     ledger: &'a dyn Ledger,
     system: &'a System,
     /// What all records but chunks say about their workspace and their call.
-    pub(crate) envelope: Envelope,
+    pub envelope: Envelope,
     batch: Vec<(Digest, Record)>,
     batch_bytes: usize,
     chunks: Vec<(Digest, u64)>,
 }
 
 impl<'a> Recorder<'a> {
-    pub(crate) fn new(ledger: &'a dyn Ledger, system: &'a System, line: &Line) -> Self {
+    pub fn new(ledger: &'a dyn Ledger, system: &'a System, line: &Line) -> Self {
         let mut envelope = Envelope {
             provider: Some(line.name.clone()),
             ..Envelope::default()
@@ -66,7 +66,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Adds a chunk for the next step. Each is a record of its own, so it can be erased when no file needs it any more.
-    pub(crate) async fn chunk(&mut self, chunk: &[u8]) -> Result<()> {
+    pub async fn chunk(&mut self, chunk: &[u8]) -> Result<()> {
         self.batch.push((
             Digest::of(chunk),
             self.record(WorkspacePart::Chunk, &Item::Bytes(chunk.into())),
@@ -88,7 +88,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Appends a step together with the key and the result of its call, and returns its position when it is durable.
-    pub(crate) async fn step(&mut self, step: Step, result: Option<(&str, String)>) -> Result<u64> {
+    pub async fn step(&mut self, step: Step, result: Option<(&str, String)>) -> Result<u64> {
         self.flush().await?;
         let step = Step {
             chunks: std::mem::take(&mut self.chunks),
@@ -108,7 +108,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Returns when it is durable that the call uses a connection.
-    pub(crate) async fn connection(&self, address: &str) -> Result<()> {
+    pub async fn connection(&self, address: &str) -> Result<()> {
         let record = self.record(
             WorkspacePart::Connection,
             &map([("address", Item::Text(address.to_owned()))]),

@@ -20,4 +20,4 @@ pub enum WorkspaceError {
     Unfit(String),
 }
 
-pub(crate) type Result<T, E = WorkspaceError> = std::result::Result<T, E>;
+pub type Result<T, E = WorkspaceError> = std::result::Result<T, E>;

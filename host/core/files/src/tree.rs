@@ -6,21 +6,21 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-pub use manes_process::WORKSPACE;
+pub use manes_policy::grants::WORKSPACE;
 
 /// The current folder and the variables of each agent, in a file with its name. Commands cannot reach this folder.
-pub(crate) const SHELLS: &str = "/shells";
+pub const SHELLS: &str = "/shells";
 /// Version 0.5.0 has kept them here, for all agents together.
-pub(crate) const OLD_SHELL: &str = "/home/agent/.manes-shell";
+pub const OLD_SHELL: &str = "/home/agent/.manes-shell";
 /// The folders of a sandbox whose content is recorded. The first keeps its name, wherever commands find it.
-pub(crate) const ROOTS: [&str; 4] = [WORKSPACE, manes_process::HOME, SHELLS, "/tmp"];
+pub const ROOTS: [&str; 4] = [WORKSPACE, manes_policy::grants::HOME, SHELLS, "/tmp"];
 /// Files are stored in pieces of this size, so a line at the end of a long log does not store the log again.
-pub(crate) const CHUNK_BYTES: u64 = 128 << 10;
+pub const CHUNK_BYTES: u64 = 128 << 10;
 
 /// Entries by their absolute paths in the sandbox. In this order, each folder comes right before its content.
 pub type Tree = BTreeMap<PathBuf, Node>;
 /// A path with its new entry, or with `None` if it was removed.
-pub(crate) type Change = (OsString, Option<Node>);
+pub type Change = (OsString, Option<Node>);
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Node {

@@ -11,16 +11,16 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Step {
-    pub(crate) parent: Option<u64>,
-    pub(crate) changes: Vec<Change>,
+pub struct Step {
+    pub parent: Option<u64>,
+    pub changes: Vec<Change>,
     /// The position of each chunk that the files of the parent lack.
-    pub(crate) chunks: Vec<(Digest, u64)>,
+    pub chunks: Vec<(Digest, u64)>,
     /// What its flow has added to this workspace so far.
-    pub(crate) flow_bytes: u64,
+    pub flow_bytes: u64,
     /// In the first step of a thread, the names by which `retain_threads` finds it when its events are erased.
-    pub(crate) thread: Option<String>,
-    pub(crate) user: Option<String>,
+    pub thread: Option<String>,
+    pub user: Option<String>,
 }
 
 pub(super) fn is(entry: &Entry, part: WorkspacePart) -> bool {

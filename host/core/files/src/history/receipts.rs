@@ -9,7 +9,7 @@ use manes_ledger::RecordQuery;
 use manes_ledger::records::Records;
 
 /// The result of the call with this idempotency key, if its changes count already.
-pub(crate) fn result(records: &impl Records, flow: FlowId, key: &str) -> Result<Option<String>> {
+pub fn result(records: &impl Records, flow: FlowId, key: &str) -> Result<Option<String>> {
     let mut found = None;
     records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |entry| {
         if is(&entry, WorkspacePart::Result)
@@ -26,7 +26,7 @@ pub(crate) fn result(records: &impl Records, flow: FlowId, key: &str) -> Result<
 }
 
 /// True if the call with this intent has used no connection, or has left its result.
-pub(crate) fn can_repeat(records: &impl Records, flow: FlowId, intent: Digest) -> Result<bool> {
+pub fn can_repeat(records: &impl Records, flow: FlowId, intent: Digest) -> Result<bool> {
     let (mut announced, mut is_safe) = (None, false);
     records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |entry| {
         let envelope = &entry.envelope;

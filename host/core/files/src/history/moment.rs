@@ -144,7 +144,7 @@ impl<'a, R: Records> FlowHistory<'a, R> {
     }
 
     /// The step with which a fork begins.
-    pub(crate) fn inherited(&self, name: &str) -> Result<Option<u64>> {
+    pub fn inherited(&self, name: &str) -> Result<Option<u64>> {
         match self.original()? {
             Some((original, fork)) => original.at_fork(name, fork, u64::MAX),
             None => Ok(None),

@@ -24,11 +24,11 @@ pub struct State {
     /// The step of the template with which its workspace began.
     pub template: u64,
     /// The flow of its step, and what that flow has recorded.
-    pub(crate) recorded: (Option<FlowId>, u64),
+    pub recorded: (Option<FlowId>, u64),
     /// The first path of each file that was moved since the template.
-    pub(crate) origins: HashMap<PathBuf, PathBuf>,
+    pub origins: HashMap<PathBuf, PathBuf>,
     /// The origins that only a name connects with their files.
-    pub(crate) guessed: HashSet<PathBuf>,
+    pub guessed: HashSet<PathBuf>,
     /// The steps that lead to it, its own first.
     steps: Vec<u64>,
     chunks: HashMap<Digest, u64>,
@@ -157,7 +157,7 @@ impl State {
     }
 
     /// The agent whose call has last changed a file, if the records say so.
-    pub(crate) fn author(&self, records: &impl Records, file: &str) -> Result<Option<String>> {
+    pub fn author(&self, records: &impl Records, file: &str) -> Result<Option<String>> {
         for at in &self.steps {
             let entry = record(records, *at, WorkspacePart::Step)?;
             if Step::of(&entry)?

@@ -11,11 +11,11 @@ mod retention;
 mod state;
 mod step;
 
-pub(crate) use line::{Line, Owner};
+pub use line::{Line, Owner};
 pub use moment::{CallId, FlowHistory};
-pub(crate) use receipts::{can_repeat, result};
-pub(crate) use recorder::Recorder;
+pub use receipts::{can_repeat, result};
+pub use recorder::Recorder;
 pub use recorder::transplant;
 pub use retention::{ends, needed, threads};
 pub use state::State;
-pub(crate) use step::Step;
+pub use step::Step;

@@ -8,17 +8,17 @@ use manes_ledger::records::Records;
 use manes_ledger::{Entry, RecordQuery, Tag};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Owner {
+pub enum Owner {
     Thread(ThreadId),
     Flow(FlowId),
     Template,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Line {
+pub struct Line {
     /// The name of its section.
-    pub(crate) name: String,
-    pub(crate) owner: Owner,
+    pub name: String,
+    pub owner: Owner,
 }
 
 impl Owner {
@@ -41,7 +41,7 @@ impl Owner {
 
 impl Line {
     /// The position of its last step. `None` also if its thread has ended, whose name then begins a new one.
-    pub(crate) fn head(&self, records: &impl Records) -> Result<Option<u64>> {
+    pub fn head(&self, records: &impl Records) -> Result<Option<u64>> {
         for step in self.owner.steps(records)?.rev() {
             let step = step?;
             if step.envelope.provider.as_ref() == Some(&self.name) {
