@@ -38,7 +38,7 @@ pub use deployments::{
     DeploymentsView, DriftReply, LoadReply, LoadRequest, UnloadQuery, UnloadReply, WaitReason,
     WaitView,
 };
-pub use error::{ApiError, ErrorCode};
+pub use error::{ApiError, ErrorCode, error_text};
 pub use events::{FlowOutcome, SubmitReply, SubmitRequest};
 pub use flows::{
     ActivationView, CallView, EventView, FlowQuery, FlowStreamQuery, FlowSummary, FlowView,

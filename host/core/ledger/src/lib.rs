@@ -82,7 +82,7 @@ pub use embedded::EmbeddedLedger;
 pub use erasing::remove_unnamed_blobs;
 pub use error::{LedgerError, OpenError, SharedLogError};
 pub use excerpts::{Excerpts, ExcerptsLock};
-pub use genesis::genesis_in;
+pub use genesis::{genesis_in, ledger_in_checkpoint};
 pub use opening::restore_record;
 pub use options::{LedgerOptions, RollbackPolicy};
 pub use ranges::RecordRanges;

@@ -72,7 +72,7 @@ pub use model::{CloudAuth, LOCAL_CONCURRENCY, ModelPrice, ModelSection};
 pub use nats::{NatsFormat, NatsInput, NatsOutput, NatsSection, NatsStart, PassedHeader};
 pub use openapi::{ApiFiles, OpenApiSection};
 pub use outside::{OutsideSection, outside_name};
-pub use partition::Partition;
+pub use partition::{Partition, home_of};
 pub use program::MODELS_SETTING;
 pub use program::native::{NativeSection, native_name};
 pub use program::setting::only_loading;

@@ -4,6 +4,7 @@ mod shared_state;
 
 use crate::{Invalid, MCP_CONCURRENCY_DEFAULT, Manifest, place};
 use manes_engine::content::shares::{self, Undivided};
+use manes_format::ids::hash;
 use manes_policy::budget::{Budget, Budgets};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -30,6 +31,15 @@ impl Partition {
     pub const fn is_divided(self) -> bool {
         self.count > 1
     }
+}
+
+/// The partition of a user. Events without a user belong to partition 0.
+#[must_use]
+pub fn home_of(user: Option<&str>, count: u32) -> u32 {
+    user.map_or(0, |user| {
+        let [a, b, c, d, ..] = hash("partition", &[user.as_bytes()]);
+        u32::from_be_bytes([a, b, c, d]) % count.max(1)
+    })
 }
 
 impl Manifest {

@@ -14,8 +14,10 @@ pub mod comparisons;
 pub mod exported_flow;
 pub mod grants;
 pub mod host;
+pub mod ids;
 #[cfg(test)]
 mod ledger_builder;
+pub mod opening;
 pub mod page;
 mod people;
 pub mod proof;
@@ -26,6 +28,7 @@ pub mod router;
 pub mod service;
 pub mod turns;
 pub mod versions;
+pub mod witnesses;
 pub mod workers;
 
 pub use builtin::Supplied;

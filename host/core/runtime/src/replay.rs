@@ -10,11 +10,14 @@ mod capability;
 mod compare;
 mod current;
 mod decisions;
+mod flow;
 mod plan;
 mod readings;
 mod verdict;
 
 pub use manes_api::{FuelComparison, NativeReplay, ReplayReport};
+
+pub use flow::replay_attempts;
 
 use crate::activation::undoing;
 use crate::activation::unfinished;

@@ -9,6 +9,7 @@ pub mod disk;
 mod entropy;
 mod network;
 pub mod os;
+pub mod private;
 mod project;
 mod simulated;
 

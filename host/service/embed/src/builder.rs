@@ -10,9 +10,10 @@ use manes_engine::sandbox::engine::WasmEngine;
 use manes_ledger::{EmbeddedLedger, Ledger, LedgerOptions};
 use manes_runtime::host::{self as runtime, PreparedManifest, ProtectedFolders};
 use manes_runtime::manifest::Manifest;
+use manes_runtime::opening::{paths, with_manifest_line};
 use manes_server::{LedgerFolders, authenticated_as, host_api, socket};
 use manes_system::System;
-use manes_wiring::{Services, paths, with_manifest_line};
+use manes_wiring::Services;
 use std::path::{PathBuf, absolute};
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -95,7 +96,7 @@ impl Builder {
         manes_tls::Company::check().map_err(anyhow::Error::msg)?;
         let files = Arc::new(Manifest::read(&self.manifest)?);
         let folders = self.folders(&files)?;
-        let wasm = manes_wiring::engine(&folders.home, WasmEngine::new)?;
+        let wasm = manes_runtime::opening::engine(&folders.home, WasmEngine::new)?;
         let mut providers = host_providers(&wasm);
         for capability in self.capabilities {
             providers = providers.with_capability(Arc::new(capability.into_provider()?));
@@ -105,8 +106,8 @@ impl Builder {
         let needed = (wasm.clone(), files.clone(), folders.clone());
         let (prepared, ledger) =
             spawn_blocking(move || prepare(&needed.0, &needed.1, &needed.2)).await??;
-        let manifest =
-            manes_wiring::deployed(&ledger, &files)?.map_or(files, |(_, stored)| Arc::new(stored));
+        let manifest = manes_runtime::opening::deployed(&ledger, &files)?
+            .map_or(files, |(_, stored)| Arc::new(stored));
         // Through this socket, commands such as `manes answer` reach the host. It needs the ledger's lock.
         let control = paths::control_socket(&folders.home, &folders.ledger)
             .context("the ledger's folder was removed")?;
@@ -122,7 +123,7 @@ impl Builder {
             services.close().await;
         }
         let host = Arc::new(started.map_err(|error| with_manifest_line(&manifest, error))?);
-        host.set_last_duty(manes_server::witnesses::last_round);
+        host.set_last_duty(manes_runtime::witnesses::last_round);
         let mut tasks = manes_wiring::duties(&host, folders.ledger.clone(), None);
         let api = host_api(host.clone(), folders.clone()).layer(authenticated_as("client/cli"));
         tasks.spawn(async {

@@ -8,7 +8,7 @@ pub struct Error(pub(crate) String);
 impl Error {
     /// Describes an error with all its causes.
     pub(crate) fn of(error: impl Into<anyhow::Error>) -> Self {
-        Self(manes_server::text(error.into().as_ref()))
+        Self(manes_api::error_text(error.into().as_ref()))
     }
 }
 

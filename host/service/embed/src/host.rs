@@ -7,13 +7,15 @@ use manes_build::{builder, sources};
 use manes_engine::content::event as recorded;
 use manes_format::ids::FlowId;
 use manes_ledger::Ledger;
+use manes_runtime::host::clients::{self, random_id};
 use manes_runtime::host::{self as runtime, Submission};
+use manes_runtime::ids;
 use manes_runtime::manifest::Manifest;
+use manes_runtime::opening::with_manifest_line;
 use manes_runtime::query;
-use manes_runtime::replay::Replayer;
-use manes_server::{random_id, replay};
+use manes_runtime::replay::{Replayer, replay_attempts};
 use manes_system::System;
-use manes_wiring::{Services, with_manifest_line};
+use manes_wiring::Services;
 use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -131,7 +133,7 @@ impl Host {
             topic,
             content,
         };
-        let receipt = manes_server::submit_turn(&self.host, submission)
+        let receipt = clients::submit(&self.host, submission, None)
             .await
             .map_err(Error::of)?;
         Ok(Flow {
@@ -165,16 +167,12 @@ impl Host {
             self.runtime.clone(),
         );
         self.read(move |ledger| {
-            let record = replay::gather(ledger, &flow).map_err(|error| anyhow!(error.message))?;
+            let record = ids::gather(ledger, &flow).map_err(|error| anyhow!(error.message))?;
             let attempts =
-                replay::select_attempts(&record, None).map_err(|error| anyhow!(error.message))?;
+                ids::select_attempts(&record, None).map_err(|error| anyhow!(error.message))?;
             let mut replayer = Replayer::new(wasm, System::real(), None)?;
-            let replayed = runtime.block_on(replay::replay_attempts(
-                &mut replayer,
-                ledger,
-                &attempts,
-                || {},
-            ));
+            let replayed =
+                runtime.block_on(replay_attempts(&mut replayer, ledger, &attempts, || {}));
             if let Some(skipped) = replayed.skipped.first() {
                 bail!("cannot replay {}: {}", skipped.agent, skipped.why);
             }

@@ -1,19 +1,9 @@
 //! Which partition a ledger is, and to which one a user belongs. Stored services depend on both, so neither may ever change.
 
-use manes_format::ids::hash;
 use manes_format::record::Envelope;
 use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
 use manes_runtime::manifest::Partition;
-
-/// The partition of a user. Events without a user belong to partition 0.
-#[must_use]
-pub fn home_of(user: Option<&str>, count: u32) -> u32 {
-    user.map_or(0, |user| {
-        let [a, b, c, d, ..] = hash("partition", &[user.as_bytes()]);
-        u32::from_be_bytes([a, b, c, d]) % count.max(1)
-    })
-}
 
 /// The text for the genesis record of a new ledger.
 #[must_use]

@@ -31,7 +31,7 @@ mod seen;
 mod serving;
 
 pub use call::{MISSING_HEADER, PARTITION_HEADER};
-pub use layout::{home_of, label, of_genesis, of_ledger};
+pub use layout::{label, of_genesis, of_ledger};
 pub use member::Member;
 pub use merge::join_deployments;
 pub use reach::is_decided;

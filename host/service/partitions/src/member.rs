@@ -1,7 +1,6 @@
 //! The leader of one partition, as a member of its service.
 
 use crate::call::{Call, api_error, error_response, unavailable};
-use crate::layout::home_of;
 use crate::message::Message;
 use crate::peers::{Peers, TAKEOVER_MAX, unless_stopping};
 use crate::reach::{Change, Reach};
@@ -15,6 +14,7 @@ use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
 use manes_format::ids::FlowId;
 use manes_runtime::host::Host;
 use manes_runtime::manifest::Partition;
+use manes_runtime::manifest::home_of;
 use manes_runtime::query;
 use manes_runtime::service::Service;
 use manes_server::passing;

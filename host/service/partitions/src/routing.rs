@@ -3,7 +3,6 @@
 use crate::call::{
     Call, MISSING_HEADER, PARTITION_HEADER, error_response, parse, read, successful, unavailable,
 };
-use crate::layout::home_of;
 use crate::member::Member;
 use crate::merge;
 use crate::message::Message;
@@ -14,6 +13,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use manes_api::{ApiError, ChangeMemoryRequest, ErrorCode, ForgetReply, ForgetRequest, Scopes};
 use manes_engine::content::memory_keys::{self, Owner};
 use manes_memory::BASELINES;
+use manes_runtime::manifest::home_of;
 use manes_server::passing;
 use serde_json::{Value, json};
 

@@ -4,8 +4,8 @@ use manes_api::{ApiError, ErrorCode};
 use manes_ledger::LedgerError;
 use manes_memory::MemoryError;
 use manes_runtime::host::HostError;
-use manes_runtime::manifest::Manifest;
-use std::error::Error;
+
+pub(crate) use manes_api::error_text as text;
 
 /// The error of a route.
 #[derive(Debug)]
@@ -31,13 +31,7 @@ impl From<RouteError> for ApiError {
 
 impl From<LedgerError> for RouteError {
     fn from(error: LedgerError) -> Self {
-        let code = match &error {
-            LedgerError::Damaged { .. } => ErrorCode::Damaged,
-            LedgerError::Keys { .. } | LedgerError::SharedErasure { .. } => ErrorCode::Refused,
-            LedgerError::Closed | LedgerError::SharedLog(_) => ErrorCode::Stopping,
-            _ => ErrorCode::Failed,
-        };
-        Self::new(code, text(&error))
+        HostError::Ledger(error).into()
     }
 }
 
@@ -52,96 +46,6 @@ impl From<MemoryError> for RouteError {
 
 impl From<HostError> for RouteError {
     fn from(error: HostError) -> Self {
-        match error {
-            HostError::Ledger(error) => error.into(),
-            error => Self::new(code(&error), text(&error)),
-        }
+        Self(error.into())
     }
-}
-
-const fn code(error: &HostError) -> ErrorCode {
-    match error {
-        HostError::Topic { .. } | HostError::Name(_) | HostError::Token(_) => ErrorCode::Malformed,
-        HostError::NoToken(_)
-        | HostError::Unknown { .. }
-        | HostError::NotLoaded { .. }
-        | HostError::NoAgent { .. } => ErrorCode::NotFound,
-        HostError::Conflict { .. } => ErrorCode::Conflict,
-        HostError::Edit(_)
-        | HostError::Rollback(_)
-        | HostError::InUse { .. }
-        | HostError::WouldStop { .. }
-        | HostError::Ended { .. }
-        | HostError::AlreadyInState { .. }
-        | HostError::NoLetter { .. }
-        | HostError::Memory(MemoryError::Forgotten)
-        | HostError::NotDead { .. }
-        | HostError::NotRetried { .. }
-        | HostError::NotWaiting { .. }
-        | HostError::OtherAnswer { .. } => ErrorCode::WrongState,
-        HostError::EventSize { .. } => ErrorCode::TooLarge,
-        HostError::Quality(_) | HostError::Memory(MemoryError::Invalid(_)) => ErrorCode::Malformed,
-        HostError::Answer(_)
-        | HostError::Fork { .. }
-        | HostError::Folder { .. }
-        | HostError::Mismatch { .. }
-        | HostError::Read { .. } => ErrorCode::Refused,
-        HostError::Load { .. }
-        | HostError::Ambiguous { .. }
-        | HostError::BuiltinName { .. }
-        | HostError::Other(_)
-        | HostError::CircularDependency { .. }
-        | HostError::NotImported { .. }
-        | HostError::UnknownFunction { .. }
-        | HostError::UnknownTool { .. }
-        | HostError::Claims { .. } => ErrorCode::Unusable,
-        HostError::Busy { .. } => ErrorCode::Busy,
-        HostError::Stopped | HostError::Unavailable(_) => ErrorCode::Stopping,
-        HostError::Engine(_)
-        | HostError::Contract(_)
-        | HostError::Ledger(_)
-        | HostError::Memory(_)
-        | HostError::Router(_)
-        | HostError::Threads { .. } => ErrorCode::Failed,
-    }
-}
-
-/// An error with its causes. A cause that is already part of the text is left out.
-#[must_use]
-pub fn text(error: &(dyn Error + 'static)) -> String {
-    let mut text = error.to_string();
-    let mut next = error.source();
-    while let Some(cause) = next {
-        let shown = cause.to_string();
-        if !text.contains(&shown) {
-            text = format!("{text}: {shown}");
-        }
-        next = cause.source();
-    }
-    text
-}
-
-/// The text of an error with the line of the manifest that it is about. `None` if the error is not
-/// about a line.
-#[must_use]
-pub fn with_manifest_line(manifest: &Manifest, error: &HostError) -> Option<String> {
-    let (name, key) = match error {
-        HostError::NotImported { name, .. } | HostError::UnknownFunction { name, .. } => {
-            (name, "capabilities")
-        }
-        HostError::UnknownTool { name, key, .. } => (name, *key),
-        HostError::Folder { name, .. } if let Some(role) = name.strip_suffix(".skills") => {
-            (manifest.agent.get_key_value(role)?.0, "skills")
-        }
-        HostError::Folder { name, .. } => (name, "directories"),
-        HostError::Read { name, .. } | HostError::Load { name, .. } => (name, "component"),
-        _ => return None,
-    };
-    let shown = manifest.at(name, key, &error.to_string());
-    let file = manifest
-        .file
-        .as_ref()
-        .map(|file| format!("{}: ", file.display()))
-        .unwrap_or_default();
-    Some(format!("{file}{}", shown.trim_end()))
 }

@@ -1,7 +1,6 @@
 //! Requests that one host passes on to another, over a single connection in HTTP/2.
 
 use crate::connection::{HEAD_BYTES_MAX, failed};
-use crate::handlers::events::random_id;
 use crate::handlers::served::{self, TokenFollowsRedirects};
 use crate::handlers::webhooks;
 use crate::principal::{PassedClient, Principal};
@@ -17,6 +16,7 @@ use hyper::service::service_fn;
 use hyper::{client, server};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use manes_runtime::host::Host;
+use manes_runtime::host::clients::random_id;
 use std::convert::Infallible;
 use std::pin::pin;
 use std::time::Duration;

@@ -1,7 +1,6 @@
 //! Who a client is, and what it may do. Each listener decides who its clients are, and each route says whom it admits.
 
 use crate::error::RouteError;
-use crate::ids;
 use crate::json::header;
 use crate::sight::Sight;
 use axum::Extension;
@@ -16,6 +15,7 @@ use manes_format::ids::FlowId;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, RecordQuery};
 use manes_runtime::host::Token;
+use manes_runtime::ids;
 use manes_runtime::manifest::Manifest;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;

@@ -1,6 +1,5 @@
 //! Selects records by flow, agent, topic, kind and time, and creates their views.
 
-use crate::ids::find_flow;
 use manes_api::{ApiError, ErrorCode, RecordView, RecordsQuery};
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, FlowId};
@@ -9,6 +8,7 @@ use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, IdPrefix, LedgerError, RecordQuery};
 use manes_policy::topic::{Pattern, Topic};
+use manes_runtime::ids::find_flow;
 use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
 

@@ -4,9 +4,9 @@
 //! no other user, and the client trusts no other user.
 
 use crate::connection;
-use crate::private::{self, PrivateError};
 use axum::Router;
 use manes_system::os::SocketPath;
+use manes_system::private::{self, PrivateError};
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,10 +1,8 @@
 //! Verifies the folder of a ledger that a host may be writing.
 
-use manes_format::checkpoint::{self, NOTE_BYTES_MAX};
-use manes_format::ids::LedgerId;
+use manes_ledger::ledger_in_checkpoint;
 use manes_verify::{AuditFinding, AuditOptions, AuditProgress, AuditReport, audit_with_progress};
-use std::fs::File;
-use std::io::{self, ErrorKind, Read as _};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use thiserror::Error;
@@ -44,20 +42,6 @@ pub fn audit_with_retries(
         result = audit_with_progress(options, watch);
     }
     result
-}
-
-/// The ledger that the folder's own checkpoint names. The audit detects a wrong checkpoint.
-#[must_use]
-pub fn ledger_in_checkpoint(folder: &Path) -> Option<LedgerId> {
-    // The folder may come from a stranger, and the file may be a link to an endless one.
-    let path = folder.join("checkpoint");
-    let is_file = std::fs::symlink_metadata(&path).is_ok_and(|found| found.is_file());
-    let file = File::open(path).ok().filter(|_| is_file)?;
-    let mut note = String::new();
-    file.take(NOTE_BYTES_MAX as u64)
-        .read_to_string(&mut note)
-        .ok()?;
-    checkpoint::parse(&note).ok().map(|(ledger, _)| ledger)
 }
 
 /// The last checkpoint of the ledger in `folder` that this machine keeps in `home`; `None` if it

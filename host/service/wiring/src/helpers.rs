@@ -1,10 +1,8 @@
 //! The work for which a host starts its own executable again. Each of these processes reads untrusted input under its own limits, or
 //! confines a program.
 
-use manes_engine::sandbox::engine::{self, lines};
+use manes_runtime::opening::helpers;
 use std::ffi::OsString;
-use std::io::Write as _;
-use std::path::Path;
 use std::process::ExitCode;
 
 /// Does the work of a helper, if the arguments of this process ask for that.
@@ -12,19 +10,10 @@ use std::process::ExitCode;
 pub fn run() -> Option<ExitCode> {
     let args: Vec<OsString> = std::env::args_os().skip(1).collect();
     let (command, args) = args.split_first()?;
-    let number = |text: &OsString| text.to_str()?.parse::<usize>().ok();
     let text = |error: std::io::Error| error.to_string();
     let done = match (command.to_str()?, args) {
         (manes_process::RUNNER, []) => {
             return Some(manes_process::run_cell(manes_workspace::attend));
-        }
-        ("compile", [cache, bytes]) => engine::serve(Path::new(cache), number(bytes)?, None),
-        ("compile", [cache, bytes, whole]) => {
-            engine::serve(Path::new(cache), number(bytes)?, Some(number(whole)?))
-        }
-        ("compose", [_, bytes]) => engine::serve_composing(number(bytes)?),
-        (lines::COMMAND, addresses) => {
-            lines::serve(&addresses.iter().map(number).collect::<Option<Vec<_>>>()?).map_err(text)
         }
         ("read-attachment", [ending]) => {
             manes_documents::serve_attachment_reader(ending.to_str()?).map_err(text)
@@ -33,14 +22,7 @@ pub fn run() -> Option<ExitCode> {
         ("read-document" | "read-pdf", [ending]) => {
             manes_documents::serve_reader(ending.to_str()?).map_err(text)
         }
-        _ => return None,
+        _ => return helpers::run(),
     };
-    Some(done.map_or_else(
-        |why| {
-            // The host reads this, unless it is gone.
-            let _written = writeln!(std::io::stderr(), "{why}");
-            ExitCode::FAILURE
-        },
-        |()| ExitCode::SUCCESS,
-    ))
+    Some(helpers::exit(done))
 }

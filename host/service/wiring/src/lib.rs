@@ -1,95 +1,24 @@
-//! Puts a host together from the other crates. The binary and `manes-embed` both use this, so their hosts are equal.
+//! Adds the capabilities outside of the core to a host. The binary and `manes-embed` both use this, so their hosts are equal.
 
 pub mod files;
 pub mod helpers;
-pub mod paths;
 mod processes;
 mod services;
 
 pub use processes::ConfinedProcesses;
 pub use services::{Services, described_tools};
 
-use anyhow::Context as _;
-use manes_engine::sandbox::engine::{Compiler, EngineError, WasmEngine};
-use manes_ledger::Ledger;
-use manes_runtime::host::{Host, HostError};
-use manes_runtime::host::{retention, schedules};
-use manes_runtime::manifest::Manifest;
-use manes_runtime::versions::{self, Versions};
-use manes_server::{notify, witnesses};
-use manes_system::os;
-use std::num::NonZeroU32;
-use std::path::{Path, PathBuf};
+use manes_runtime::host::Host;
+use manes_runtime::opening;
+use manes_server::notify;
+use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
-/// A mistake that the user can correct.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct Misconfigured(pub String);
-
-/// An engine that keeps compiled code in the folder `home`. [Helper processes](helpers) compile its components.
-///
-/// # Errors
-/// The folder cannot be used, or `MANES_MEMORY_MIB` is invalid.
-pub fn engine(
-    home: &Path,
-    create: impl Fn(Option<&Path>) -> Result<WasmEngine, EngineError>,
-) -> anyhow::Result<WasmEngine> {
-    let cache = home.join("cache");
-    manes_server::private::create_for_code(&cache)?;
-    let program = os::own_executable().context("cannot find the file of this program")?;
-    let wasm = create(Some(&cache))?.with_compiler(Compiler::child(program, cache));
-    let Some(text) = std::env::var_os("MANES_MEMORY_MIB").filter(|text| !text.is_empty()) else {
-        return Ok(wasm);
-    };
-    let mib = text
-        .to_str()
-        .and_then(|text| text.parse::<NonZeroU32>().ok());
-    let mib = mib.ok_or_else(|| {
-        Misconfigured(format!(
-            "MANES_MEMORY_MIB is {text:?}; write a number of MiB, such as 4096"
-        ))
-    })?;
-    Ok(wasm.with_capacity(|capacity| capacity.with_memory(u64::from(mib.get()) << 20)))
-}
-
-/// The number and the manifest of the version that `manes deploy` has made active. It takes the place of the project's files.
-///
-/// # Errors
-/// The ledger cannot be read, or this machine cannot run the version.
-pub fn deployed(
-    ledger: &Arc<dyn Ledger>,
-    files: &Manifest,
-) -> anyhow::Result<Option<(u64, Manifest)>> {
-    let Some(version) = Versions::read(ledger)?.active else {
-        return Ok(None);
-    };
-    let stored =
-        versions::project(ledger, &version.project).and_then(|stored| files.with_project(stored));
-    let stored = stored
-        .map_err(|why| Misconfigured(format!("cannot run version {}: {why}", version.number)))?;
-    Ok(Some((version.number, stored)))
-}
-
-/// Starts what a lasting host does by itself: it submits scheduled events, erases old content, notifies people, and collects
-/// the cosignatures of witnesses.
+/// Starts the [duties of the core](opening::duties), and notifies people of questions.
 #[must_use]
 pub fn duties(host: &Arc<Host>, ledger: PathBuf, public_url: Option<String>) -> JoinSet<()> {
-    let mut tasks = JoinSet::new();
-    let submitting = host.clone();
-    tasks.spawn(async move { schedules::run(&submitting).await });
-    tasks.spawn(retention::run(host.clone(), ledger));
+    let mut tasks = opening::duties(host, ledger);
     tasks.spawn(notify::run(host.clone(), public_url));
-    tasks.spawn(witnesses::run(host.clone()));
     tasks
-}
-
-/// Adds the line of the manifest that an error is about.
-#[must_use]
-pub fn with_manifest_line(manifest: &Manifest, error: HostError) -> anyhow::Error {
-    match manes_server::with_manifest_line(manifest, &error) {
-        Some(text) => anyhow::Error::msg(text),
-        None => error.into(),
-    }
 }

@@ -30,7 +30,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
 
-pub(crate) use manes_wiring::with_manifest_line;
+pub(crate) use manes_runtime::opening::with_manifest_line;
 
 /// Number of checks whether the copy of a shared ledger has the latest records.
 const COPY_CHECKS: u32 = 100;
@@ -129,12 +129,12 @@ pub(crate) fn missing_ledger_error(folder: &Path) -> anyhow::Error {
 
 /// An engine that caches compiled code in the home folder. Child processes compile the components.
 pub(crate) fn wasm() -> anyhow::Result<WasmEngine> {
-    manes_wiring::engine(&paths::home()?, WasmEngine::new)
+    manes_runtime::opening::engine(&paths::home()?, WasmEngine::new)
 }
 
 /// The same engine, for a command that runs at most one attempt at a time.
 pub(crate) fn small_wasm() -> anyhow::Result<WasmEngine> {
-    manes_wiring::engine(&paths::home()?, WasmEngine::with_small_pool)
+    manes_runtime::opening::engine(&paths::home()?, WasmEngine::with_small_pool)
 }
 
 /// Reads the manifest.
@@ -217,7 +217,7 @@ async fn start(
     project: HostProject,
 ) -> anyhow::Result<Host> {
     let wasm = lasting.as_ref().map_or_else(
-        || manes_wiring::engine(&paths::home()?, WasmEngine::without_pool),
+        || manes_runtime::opening::engine(&paths::home()?, WasmEngine::without_pool),
         |lasting| Ok(lasting.wasm.clone()),
     )?;
     let providers = lasting
@@ -254,7 +254,7 @@ async fn start(
     };
     drop(opening);
     if project == HostProject::Deployed
-        && let Some((number, mut stored)) = manes_wiring::deployed(&ledger, &manifest)?
+        && let Some((number, mut stored)) = manes_runtime::opening::deployed(&ledger, &manifest)?
     {
         if taken_over.is_some() {
             stored.drop_missing_folders();
@@ -309,7 +309,7 @@ async fn start(
     )
     .await;
     let host = started.map_err(|error| with_manifest_line(&manifest, error))?;
-    host.set_last_duty(manes_server::witnesses::last_round);
+    host.set_last_duty(manes_runtime::witnesses::last_round);
     Ok(host)
 }
 
@@ -353,7 +353,7 @@ pub(crate) async fn ledger(
     }
     let folder = paths::ledger(global);
     let home = paths::home()?;
-    manes_wiring::paths::check_not_shared(&home, &folder)?;
+    manes_runtime::opening::paths::check_not_shared(&home, &folder)?;
     let open = || {
         let options = LedgerOptions {
             accept,
@@ -364,7 +364,7 @@ pub(crate) async fn ledger(
     let mut ledger = open();
     // A host that stops keeps the ledger until its witnesses have answered.
     let has_witnesses = || manifest(global).is_ok_and(|manifest| !manifest.witness.is_empty());
-    let last_round = manes_server::witnesses::LAST_ROUND_MAX;
+    let last_round = manes_runtime::witnesses::LAST_ROUND_MAX;
     let is_locked = |ledger: &Result<_, _>| matches!(ledger, Err(OpenError::Locked { .. }));
     let further = (is_locked(&ledger) && has_witnesses()).then_some(last_round);
     let further = further.unwrap_or_default().as_millis() / LOCK_INTERVAL.as_millis();

@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use manes_engine::content::memory_keys::{self, Owner};
 use manes_ledger::LedgerReader;
 use manes_memory::BASELINES;
-use manes_partitions::home_of;
+use manes_runtime::manifest::home_of;
 use manes_runtime::query;
 use std::path::Path;
 

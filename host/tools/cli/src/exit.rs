@@ -93,7 +93,7 @@ pub(crate) fn of(error: &anyhow::Error) -> CommandExit {
     }
     match error.downcast_ref::<ErrorWithCode>() {
         Some(coded) => coded.exit,
-        None if error.is::<manes_wiring::Misconfigured>() => CommandExit::Usage,
+        None if error.is::<manes_runtime::opening::Misconfigured>() => CommandExit::Usage,
         None if error.is::<manes_cluster::Loss>() => CommandExit::Unverified,
         // A block changed after its host verified it.
         None if error.chain().any(is_damaged) => CommandExit::Unverified,

@@ -29,7 +29,7 @@ impl LastAudit {
         };
         let file = file(ledger)?;
         file.parent()
-            .map(manes_server::private::create)
+            .map(manes_system::private::create)
             .transpose()?;
         std::fs::write(&file, serde_json::to_vec(&verified)?)
             .with_context(|| format!("failed to write {}", file.display()))?;

@@ -150,7 +150,7 @@ fn log(verbose: u8, command: &CliCommand) -> Option<WorkerGuard> {
     // Other commands print how their flow ended. A host in the foreground has only its log.
     let default = match (verbose, host) {
         // The errors of the NATS client are repeated by the code that uses it.
-        (0, false) => "error,manes::manifest=warn,manes_server::witnesses=warn,async_nats=off",
+        (0, false) => "error,manes::manifest=warn,manes_runtime::witnesses=warn,async_nats=off",
         (0, true) => "warn,async_nats=off",
         (1, _) if matches!(command, CliCommand::Replay(_)) => "info,guest=trace",
         (1, _) => "info",

@@ -8,7 +8,7 @@ use manes_ledger::LedgerOptions;
 use manes_runtime::manifest::{Partition, text_file};
 use std::path::{Path, PathBuf};
 
-pub(crate) use manes_wiring::paths::home;
+pub(crate) use manes_runtime::opening::paths::home;
 
 /// The ledger's folder: `--ledger`, else `ledger` in the manifest, else `.manes/ledger` beside the
 /// manifest. For a shared ledger, it is the folder of this host's copy.
@@ -19,7 +19,7 @@ pub(crate) fn ledger(global: &Global) -> PathBuf {
     global.ledger.clone().unwrap_or_else(|| {
         let manifest_folder = global.manifest.parent().unwrap_or_else(|| Path::new(""));
         let ledger = ledger_in_manifest(&global.manifest);
-        manifest_folder.join(ledger.unwrap_or_else(|| manes_wiring::paths::LEDGER.into()))
+        manifest_folder.join(ledger.unwrap_or_else(|| manes_runtime::opening::paths::LEDGER.into()))
     })
 }
 
@@ -80,12 +80,15 @@ fn ledger_in_manifest(manifest: &Path) -> Option<PathBuf> {
 
 /// The folder for this machine's copies of shared ledgers.
 pub(crate) fn copies() -> anyhow::Result<PathBuf> {
-    Ok(home()?.join(manes_wiring::paths::COPIES))
+    Ok(home()?.join(manes_runtime::opening::paths::COPIES))
 }
 
 /// The control socket of the host that runs on a ledger; `None` if the ledger does not exist.
 pub(crate) fn control_socket(ledger: &Path) -> anyhow::Result<Option<PathBuf>> {
-    Ok(manes_wiring::paths::control_socket(&home()?, ledger))
+    Ok(manes_runtime::opening::paths::control_socket(
+        &home()?,
+        ledger,
+    ))
 }
 
 /// The running program.

@@ -109,7 +109,7 @@ pub(crate) fn table<const N: usize>(
 
 /// An error with its causes. A cause that is already part of the text is left out.
 pub(crate) fn error(error: &anyhow::Error) -> String {
-    manes_server::text(error.as_ref())
+    manes_api::error_text(error.as_ref())
 }
 
 /// The beginning of guest text. It is escaped, so that it cannot control the terminal.

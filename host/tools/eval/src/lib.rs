@@ -18,7 +18,8 @@ use manes_engine::provider::HostProviders;
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_policy::topic::Topic;
 use manes_runtime::manifest::Manifest;
-use manes_wiring::{Misconfigured, Services};
+use manes_runtime::opening::Misconfigured;
+use manes_wiring::Services;
 use std::sync::Arc;
 
 /// What the hosts of the runs are made of.

@@ -16,7 +16,7 @@ use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, Up};
 use crate::shared::manes;
 use crate::shared::server::NatsServer;
-use manes_partitions::home_of;
+use manes_runtime::manifest::home_of;
 use manes_tests::door::DoorClient;
 
 /// A role that needs a section `[model.default]`.

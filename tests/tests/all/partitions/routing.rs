@@ -3,7 +3,8 @@
 use super::{CLERK, Service};
 use crate::front_door::streams::{held, section};
 use crate::models::mock::{Mock, Reply};
-use manes_partitions::{home_of, is_decided};
+use manes_partitions::is_decided;
+use manes_runtime::manifest::home_of;
 use serde_json::{Value, json};
 
 #[test]

@@ -12,7 +12,6 @@ mod verification;
 pub use deployments::join as join_deployments;
 
 use crate::call::Call;
-use crate::layout::home_of;
 use crate::member::Member;
 use crate::reach::Merged;
 use answers::Answers;
@@ -20,6 +19,7 @@ use axum::response::Response;
 use http::Method;
 use manes_api::{ApiError, DeadLetter, Scopes, ThreadView, ThreadsQuery, UsageQuery};
 use manes_engine::content::memory_keys::{self, Owner};
+use manes_runtime::manifest::home_of;
 
 pub(crate) async fn answer(
     member: &Member,

@@ -3,9 +3,9 @@
 //! If the user chose the port, the tokens survive a restart of the host, so that an open page continues. Only
 //! hashes of tokens are stored, in a folder that only this user can enter.
 
-use crate::private;
 use manes_format::ids::{Digest, hex};
 use manes_system::System;
+use manes_system::private;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::fs;

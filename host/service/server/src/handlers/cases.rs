@@ -1,11 +1,11 @@
 //! Makes a test case of a flow. The format of cases belongs to a higher crate, so the command line hands over the function that writes it.
 
 use crate::error::RouteError;
-use crate::ids::find_flow;
 use crate::json::Json;
 use crate::state::HostState;
 use axum::extract::{Path, State};
 use manes_api::{CaseFile, ErrorCode};
+use manes_runtime::ids::find_flow;
 
 pub(crate) async fn create(
     State(HostState {

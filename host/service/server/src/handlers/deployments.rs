@@ -1,6 +1,6 @@
 //! Deployed agents and capabilities, and changes to them.
 
-use crate::error::{self, RouteError};
+use crate::error::RouteError;
 use crate::json::{Json, Query};
 use crate::principal::Principal;
 use crate::state::HostState;
@@ -156,10 +156,11 @@ pub(crate) async fn apply(
     // The project may have its first role or workflow now.
     builder::write_own_components(&manifest)
         .map_err(|error| RouteError::new(ErrorCode::Unusable, format!("{error:#}")))?;
-    let with_line = |error: HostError| match error::with_manifest_line(&manifest, &error) {
-        Some(text) => RouteError::new(ErrorCode::Unusable, text),
-        None => error.into(),
-    };
+    let with_line =
+        |error: HostError| match manes_runtime::host::with_manifest_line(&manifest, &error) {
+            Some(text) => RouteError::new(ErrorCode::Unusable, text),
+            None => error.into(),
+        };
     let ApplyOutcome {
         changed,
         removed,

@@ -2,7 +2,6 @@
 
 use crate::error::RouteError;
 use crate::handlers::waiting;
-use crate::ids;
 use crate::json::{Json, header};
 use crate::principal::Principal;
 use crate::sight::Sight;
@@ -15,16 +14,15 @@ use manes_api::{
 use manes_engine::content::event::{EventContent, EventData, RECIPIENT, THREAD, USER};
 use manes_engine::content::turn::GRAPH;
 use manes_engine::recorded::bodies::CallBody;
-use manes_format::ids::{ActivationId, hex};
+use manes_format::ids::ActivationId;
 use manes_policy::topic::Topic;
+use manes_runtime::host::clients::{self, WaitEnd, random_id, wait};
 use manes_runtime::host::{Host, HostError, Submission, SubmissionReceipt};
+use manes_runtime::ids;
 use manes_runtime::page::Page;
 use manes_runtime::query::{self, FlowRecord, Subscriptions};
 use manes_runtime::router::Routes;
-use manes_system::System;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::timeout;
 
 /// Maximum number of denied calls, and of refused calls, of each attempt in an outcome.
 const CALLS_MAX: usize = 5;
@@ -96,46 +94,8 @@ pub(crate) struct Checked {
 
 impl Checked {
     pub(crate) async fn record(self, host: &Arc<Host>) -> Result<Submitted, RouteError> {
-        let receipt = submit_from(host, self.submission, self.page).await?;
+        let receipt = clients::submit(host, self.submission, self.page).await?;
         Ok(Submitted::new(host, receipt, self.routes))
-    }
-}
-
-/// Records an event. If the manifest says so, it withdraws the open questions of its thread.
-///
-/// # Errors
-/// As for [`Host::submit`].
-pub async fn submit_turn(
-    host: &Arc<Host>,
-    submission: Submission,
-) -> Result<SubmissionReceipt, HostError> {
-    submit_from(host, submission, None).await
-}
-
-async fn submit_from(
-    host: &Arc<Host>,
-    submission: Submission,
-    page: Option<Page>,
-) -> Result<SubmissionReceipt, HostError> {
-    let has_thread = submission.content.extensions.contains_key(THREAD);
-    let receipt = host.submit_message(submission, page).await?;
-    if has_thread && host.manifest().chat.withdraw {
-        host.withdraw_before(receipt.flow).await?;
-        tokio::spawn(withdraw_later(host.clone(), receipt));
-    }
-    Ok(receipt)
-}
-
-/// An earlier turn that still runs may ask people after this message has arrived.
-async fn withdraw_later(host: Arc<Host>, receipt: SubmissionReceipt) {
-    let withdrawing = async {
-        while host.flow_needs_answer(&receipt).await.is_ok()
-            && matches!(host.withdraw_before(receipt.flow).await, Ok(true))
-        {}
-    };
-    tokio::select! {
-        _ = host.flow_ended(&receipt) => {}
-        () = withdrawing => {}
     }
 }
 
@@ -362,39 +322,6 @@ fn reply(receipt: &SubmissionReceipt, outcome: Option<FlowOutcome>) -> SubmitRep
     }
 }
 
-/// How a wait for the end of a flow ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum WaitEnd {
-    Ended,
-    /// The flow cannot continue without an answer of people.
-    NeedsAnswer,
-    TimeLimit,
-}
-
-/// Waits for the end of the flow. Returns `None` if the request does not wait.
-///
-/// # Errors
-/// [`HostError::Stopped`].
-pub async fn wait(
-    host: &Host,
-    receipt: &SubmissionReceipt,
-    wait_ms: Option<u64>,
-) -> Result<Option<WaitEnd>, HostError> {
-    let Some(wait_ms) = wait_ms else {
-        return Ok(None);
-    };
-    let end = async {
-        tokio::select! {
-            ended = host.flow_ended(receipt) => ended.map(|()| WaitEnd::Ended),
-            asked = host.flow_needs_answer(receipt) => asked.map(|()| WaitEnd::NeedsAnswer),
-        }
-    };
-    match timeout(Duration::from_millis(wait_ms), end).await {
-        Ok(end) => end.map(Some),
-        Err(_) => Ok(Some(WaitEnd::TimeLimit)),
-    }
-}
-
 /// The flow after a wait. `known` has the subscriptions before the flow's root event, if this host
 /// recorded that event.
 async fn outcome(
@@ -503,12 +430,4 @@ fn check_recipient(topic: &Topic, to: &str, routes: &Routes) -> Result<(), Route
         subscribers.join(", ")
     );
     Err(RouteError::new(ErrorCode::Refused, message))
-}
-
-/// An id for an event whose client has chosen none.
-#[must_use]
-pub fn random_id() -> String {
-    let mut id = [0; 16];
-    System::real().entropy.fill(&mut id);
-    hex(&id)
 }

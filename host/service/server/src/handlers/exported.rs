@@ -2,7 +2,6 @@
 
 use crate::error::RouteError;
 use crate::handlers::replay;
-use crate::ids;
 use crate::json::Json;
 use crate::state::ProofThread;
 use axum::Router;
@@ -13,6 +12,7 @@ use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::flow_file::ProvenFlow;
 use manes_format::ids::FlowId;
 use manes_runtime::exported_flow::ExportedFlow;
+use manes_runtime::ids;
 use manes_runtime::query;
 use serde_json::{Value, json};
 

@@ -70,7 +70,7 @@ pub(crate) async fn decide(
     if !client.may(|scopes| scopes.operate || !scopes.approve.is_empty()) {
         // Such a client must not learn which other activations exist.
         let id = id.clone();
-        let find = move |ledger: &_| match crate::ids::find_flow(ledger, &id) {
+        let find = move |ledger: &_| match manes_runtime::ids::find_flow(ledger, &id) {
             Ok(flow) => Ok(query::dead_letters_of(ledger, flow)?.1),
             Err(_) => Ok(Vec::new()),
         };
@@ -159,7 +159,7 @@ async fn check_groups(
 ) -> Result<(), RouteError> {
     let id = activation.to_string();
     let find = move |ledger: &_| {
-        Ok(query::dead_letters_of(ledger, crate::ids::find_flow(ledger, &id)?)?.1)
+        Ok(query::dead_letters_of(ledger, manes_runtime::ids::find_flow(ledger, &id)?)?.1)
     };
     let mut letters = state.ledger.run(find).await?.into_iter();
     let letter =

@@ -1,14 +1,12 @@
 //! Replays recorded attempts, and compares their calls with grants.
 
 use crate::error::{RouteError, text};
-use crate::ids;
 use crate::json::Json;
 use crate::principal::Principal;
 use crate::state::{HostState, ProofThread};
 use axum::extract::{Path as UrlPath, State};
 use manes_api::{
-    ApiError, ErrorCode, PolicyReply, PolicyRequest, ReplayReply, ReplayRequest, SkippedAttempt,
-    SuggestedGrants,
+    ApiError, ErrorCode, PolicyReply, PolicyRequest, ReplayReply, ReplayRequest, SuggestedGrants,
 };
 use manes_engine::sandbox::engine::COMPONENT_BYTES_MAX;
 use manes_engine::sandbox::engine::WasmEngine;
@@ -16,12 +14,13 @@ use manes_ledger::Ledger;
 use manes_ledger::records::Records;
 use manes_runtime::attempt_record::AttemptRecord;
 use manes_runtime::grants;
+use manes_runtime::ids;
+use manes_runtime::ids::{gather, select_attempts};
 use manes_runtime::manifest::Manifest;
-use manes_runtime::query::{self, FlowRecord, NamedId};
-use manes_runtime::replay::Replayer;
+use manes_runtime::query::NamedId;
+use manes_runtime::replay::{Replayer, replay_attempts};
 use manes_system::System;
 use rustix::fs::OFlags;
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -165,70 +164,4 @@ pub fn subject(records: &impl Records, id: &str) -> Result<String, ApiError> {
         NamedId::Flow(flow) => format!("flow {}", flow.short()),
         NamedId::Activation(id) => format!("activation {}", id.short()),
     })
-}
-
-/// The names of the agents that have attempts.
-#[must_use]
-pub fn agents(record: &FlowRecord) -> String {
-    let agents: BTreeSet<&str> = record.attempts.iter().map(AttemptRecord::agent).collect();
-    agents.into_iter().collect::<Vec<_>>().join(", ")
-}
-
-/// Collects the records of the flow or activation with this id.
-///
-/// # Errors
-/// No flow or activation has this id, several have it, or the ledger cannot be read.
-pub fn gather(records: &impl Records, id: &str) -> Result<FlowRecord, ApiError> {
-    let gathered = match ids::find(records, id)? {
-        NamedId::Flow(flow) => query::gather(records, flow),
-        NamedId::Activation(id) => query::gather_activation(records, id),
-    };
-    gathered.map_err(|error| RouteError::from(error).0)
-}
-
-/// The attempts of a flow, or only those of one agent.
-///
-/// # Errors
-/// There are no such attempts.
-pub fn select_attempts<'a>(
-    record: &'a FlowRecord,
-    agent: Option<&str>,
-) -> Result<Vec<&'a AttemptRecord>, ApiError> {
-    let all = &record.attempts;
-    let is_wanted = |attempt: &&AttemptRecord| agent.is_none_or(|only| only == attempt.agent());
-    let wanted: Vec<_> = all.iter().filter(is_wanted).collect();
-    if wanted.is_empty() {
-        let agents = agents(record);
-        let message = format!("nothing to replay; this flow has attempts of: {agents}");
-        return Err(ApiError::new(ErrorCode::Refused, message));
-    }
-    Ok(wanted)
-}
-
-/// Replays attempts one after the other. Calls `step` after each of them.
-pub async fn replay_attempts(
-    replayer: &mut Replayer,
-    records: &impl Records,
-    attempts: &[&AttemptRecord],
-    step: impl Fn(),
-) -> ReplayReply {
-    let mut reply = ReplayReply::default();
-    for attempt in attempts {
-        match replayer.replay(records, attempt).await {
-            Ok(report) => reply.reports.push(report),
-            // An attempt can be open, or its content erased. The other attempts can still be
-            // replayed.
-            Err(error) => {
-                let start = &attempt.start.envelope;
-                reply.skipped.push(SkippedAttempt {
-                    activation: start.activation.unwrap_or_default(),
-                    agent: attempt.agent().to_owned(),
-                    attempt: start.attempt.unwrap_or_default(),
-                    why: error.to_string(),
-                });
-            }
-        }
-        step();
-    }
-    reply
 }

@@ -6,7 +6,7 @@ use super::messages::Chat;
 use super::transcript::SeenBy;
 use super::{event, retries};
 use crate::error::RouteError;
-use crate::handlers::events::{self, random_id};
+use crate::handlers::events;
 use crate::json::header;
 use crate::principal::Principal;
 use crate::state::HostState;
@@ -15,6 +15,7 @@ use manes_api::{ErrorCode, RunRequest};
 use manes_engine::content::event::{EventData, HISTORY};
 use manes_engine::content::turn::{FILES, Follows, GRAPH, TURN, TurnMark};
 use manes_policy::marks::INSTRUCTIONS;
+use manes_runtime::host::clients::random_id;
 use manes_runtime::page::{self, Page, Shown};
 use serde_json::{Value, json};
 

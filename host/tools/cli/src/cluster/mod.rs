@@ -1,8 +1,6 @@
-//! What a process does on NATS: it shares a ledger, stands by or leads, and exchanges events with other programs.
+//! What a process does on NATS: it shares a ledger, and stands by or leads.
 
-mod cloud_events;
 pub(crate) mod health;
-pub(crate) mod nats_events;
 pub(crate) mod outcomes;
 pub(crate) mod peers;
 pub(crate) mod shared;

@@ -97,7 +97,7 @@ async fn save(global: &Global, target: &Path) -> anyhow::Result<Backup> {
         super::verify::check_signed(global)?;
     }
     let _progress = Progress::begin("copying and verifying");
-    if let Some(found) = manes_server::verification::ledger_in_checkpoint(&folder) {
+    if let Some(found) = manes_ledger::ledger_in_checkpoint(&folder) {
         context::check_place(&folder, found)?;
     }
     // The copy must extend this checkpoint. It is read first, because a running host keeps writing.

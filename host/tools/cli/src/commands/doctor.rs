@@ -151,7 +151,7 @@ fn home() -> DoctorCheck {
             );
         }
     };
-    let writable = manes_server::private::create(&home).and_then(|()| tempfile(&home));
+    let writable = manes_system::private::create(&home).and_then(|()| tempfile(&home));
     match writable {
         Ok(()) => DoctorCheck::good(what, home.display().to_string()),
         Err(error) => DoctorCheck::bad(
@@ -356,7 +356,9 @@ async fn nats(global: &Global) -> Vec<DoctorCheck> {
             "correct the section or the server; a running host keeps trying",
         ),
     };
-    let tried = crate::cluster::nats_events::sections::try_all(global, &manifest).await;
+    // Another check reports an invalid address.
+    let ledger = paths::shared_ledger(global).ok().flatten();
+    let tried = manes_nats::sections::try_all(ledger.as_ref(), &manifest).await;
     tried.into_iter().map(check).collect()
 }
 

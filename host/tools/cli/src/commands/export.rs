@@ -25,7 +25,7 @@ pub(crate) async fn export(global: &Global, args: &ExportArgs) -> anyhow::Result
     super::partitions::fetch_checkpoint(global).await?;
     let reader = context::reader(global)?;
     check_signed(global)?;
-    let id = manes_server::find_flow(&reader, &args.id)?;
+    let id = manes_runtime::ids::find_flow(&reader, &args.id)?;
     let mut checks = 0;
     let file = loop {
         let note = reader

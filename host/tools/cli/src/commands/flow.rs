@@ -22,7 +22,7 @@ pub(crate) fn flow(global: &Global, args: &FlowArgs) -> anyhow::Result<CommandEx
         (id, query::gather(&ExportedFlow::from(file), id)?)
     } else {
         let reader = context::reader(global)?;
-        let id = manes_server::find_flow(&reader, &args.id)?;
+        let id = manes_runtime::ids::find_flow(&reader, &args.id)?;
         let record = query::gather(&reader, id)?;
         if record.open && !global.json {
             let topics = record.events.iter();

@@ -29,7 +29,7 @@ pub(crate) async fn forget(global: &Global, args: ForgetArgs) -> anyhow::Result<
         }
         home = format!(
             " --partition {}",
-            manes_partitions::home_of(Some(user), parts.len().try_into()?)
+            manes_runtime::manifest::home_of(Some(user), parts.len().try_into()?)
         );
     }
     let mut absent =

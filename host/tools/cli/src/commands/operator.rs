@@ -108,7 +108,7 @@ pub(super) fn print(
 
 /// Cancels a flow. Its workflows can undo their steps in new flows.
 pub(crate) async fn cancel(global: &Global, args: CancelArgs) -> anyhow::Result<CommandExit> {
-    let flow = manes_server::find_flow(&context::reader(global)?, &args.id)?;
+    let flow = manes_runtime::ids::find_flow(&context::reader(global)?, &args.id)?;
     let host = match args.undo {
         true => HostClient::open(global).await?,
         false => HostClient::open_idle(global).await?,

@@ -20,7 +20,7 @@ pub(crate) async fn score(global: &Global, args: ScoreArgs) -> anyhow::Result<Co
     let (Some(id), Some(score)) = (id, score) else {
         return scores(global);
     };
-    let flow = manes_server::find_flow(&context::reader(global)?, &id)?;
+    let flow = manes_runtime::ids::find_flow(&context::reader(global)?, &id)?;
     let by = by.or_else(|| std::env::var("USER").ok());
     let score = ScoreRequest {
         score,

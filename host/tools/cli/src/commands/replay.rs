@@ -13,7 +13,6 @@ use manes_api::{ReplayReply, ReplayReport};
 use manes_ledger::records::Records;
 use manes_runtime::exported_flow::ExportedFlow;
 use manes_runtime::replay::Replayer;
-use manes_server::replay;
 use manes_system::System;
 use std::collections::HashMap;
 
@@ -37,8 +36,8 @@ async fn replay_from(
     records: &impl Records,
     id: &str,
 ) -> anyhow::Result<CommandExit> {
-    let record = replay::gather(records, id)?;
-    let attempts = replay::select_attempts(&record, args.agent.as_deref())?;
+    let record = manes_runtime::ids::gather(records, id)?;
+    let attempts = manes_runtime::ids::select_attempts(&record, args.agent.as_deref())?;
     let other_component =
         match &args.component {
             Some(path) => {
@@ -86,7 +85,8 @@ async fn replay_from(
     }
     let progress = Progress::with_parts("replaying", attempts.len());
     let step = || progress.step();
-    let replayed = replay::replay_attempts(&mut replayer, records, &attempts, step).await;
+    let replayed =
+        manes_runtime::replay::replay_attempts(&mut replayer, records, &attempts, step).await;
     drop(progress);
     conclude(global, args, replayed)
 }

@@ -151,7 +151,7 @@ async fn show_retries(
             waiting.note(&render::plain(&line));
         }
     }
-    let home = manes_partitions::home_of(event.user.as_deref(), host.partitions());
+    let home = manes_runtime::manifest::home_of(event.user.as_deref(), host.partitions());
     if let Ok(mut stream) = host.records(&query, Some(home)).await {
         let mut shown = HashSet::new();
         while let Some(ends) = stream.next().await {

@@ -287,7 +287,7 @@ fn create_case(
     is_lasting: bool,
 ) -> anyhow::Result<PathBuf> {
     let reader = context::reader(global)?;
-    let flow = manes_server::find_flow(&reader, id)?;
+    let flow = manes_runtime::ids::find_flow(&reader, id)?;
     let (name, texts) = forms(&reader, &stage.parts.wasm, flow, is_lasting)?;
     let path = match to {
         Some(path) => path.to_owned(),

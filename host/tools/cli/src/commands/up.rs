@@ -7,7 +7,7 @@ mod process;
 
 use crate::args::{Global, UpArgs};
 use crate::client::HostClient;
-use crate::cluster::{health, nats_events, shared};
+use crate::cluster::{health, shared};
 use crate::exit::{CommandExit, coded, usage};
 use crate::output::print_note;
 use crate::watch::StartingFiles;
@@ -55,7 +55,8 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
         shared::wait_for_server(global).await?;
     }
     let manifest = context::manifest(global)?;
-    nats_events::sections::check(global, &manifest).map_err(usage)?;
+    manes_nats::sections::check(paths::shared_ledger(global)?.as_ref(), &manifest)
+        .map_err(usage)?;
     if args.watch {
         process.starting = Some(StartingFiles::build(manifest).await?);
     } else {

@@ -157,7 +157,7 @@ fn verify_ledger(
     }
     check_signed(global)?;
     let head = stored_head(global)?;
-    let found = verification::ledger_in_checkpoint(&folder);
+    let found = manes_ledger::ledger_in_checkpoint(&folder);
     // With `--ledger-id` the user accepts that this ledger replaced another one.
     if let Some(found) = found.filter(|found| ledger.as_ref() != Some(found))
         && let Some(written) = context::replaced(&folder, &found)?

@@ -29,7 +29,7 @@ pub(crate) fn workspace(
 ) -> anyhow::Result<CommandExit> {
     let (WorkspaceCommand::Diff(moment) | WorkspaceCommand::Export { moment, .. }) = command;
     let reader = context::reader(global)?;
-    let flow = manes_server::find_flow(&reader, &moment.id)?;
+    let flow = manes_runtime::ids::find_flow(&reader, &moment.id)?;
     let workspace = Workspace::find(&reader, flow, moment.name.as_deref()).map_err(with_code)?;
     let step = step(&reader, &workspace, moment)?;
     match command {
@@ -56,7 +56,7 @@ fn step(
         if view.status == "open" {
             print_note!("the flow has not ended, so its files can still change");
         }
-        let NamedId::Activation(id) = manes_server::find(reader, &moment.id)? else {
+        let NamedId::Activation(id) = manes_runtime::ids::find(reader, &moment.id)? else {
             return Ok(workspace.end);
         };
         let last = view

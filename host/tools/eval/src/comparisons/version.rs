@@ -84,7 +84,7 @@ impl Version {
 
     pub(super) fn of_files(all: &Components, manifest: &Manifest) -> anyhow::Result<Arc<Self>> {
         let components = PreparedManifest::compile(&all.wasm, manifest)
-            .map_err(|error| manes_wiring::with_manifest_line(manifest, error))?
+            .map_err(|error| manes_runtime::opening::with_manifest_line(manifest, error))?
             .components(manifest);
         let mut known = all.known.lock();
         known.extend(

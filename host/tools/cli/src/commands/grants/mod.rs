@@ -78,7 +78,7 @@ async fn suggest(global: &Global, args: &SuggestArgs) -> anyhow::Result<CommandE
             .flow
             .to_string(),
     };
-    let record = replay::gather(&reader, &id)?;
+    let record = manes_runtime::ids::gather(&reader, &id)?;
     let replayed = replay_flow(&reader, &record).await?;
     print_missing(&replayed);
     let manifest = Manifest::read(&global.manifest).ok();
@@ -126,12 +126,12 @@ pub(crate) async fn policy(
 ) -> anyhow::Result<CommandExit> {
     let manifest = Manifest::read(file).map_err(|error| usage(error.to_string()))?;
     let reader = context::reader(global)?;
-    let record = replay::gather(&reader, id)?;
+    let record = manes_runtime::ids::gather(&reader, id)?;
     if let Some(only) = agent.filter(|only| {
         let mut agents = record.attempts.iter().map(|attempt| attempt.agent());
         !agents.any(|agent| agent == *only)
     }) {
-        let agents = replay::agents(&record);
+        let agents = manes_runtime::ids::agents(&record);
         return Err(usage(format!(
             "the flow has no attempts of {only}; it has attempts of: {agents}"
         )));

@@ -6,7 +6,7 @@ use super::process::{ClientServer, Process, STOPPING, Signals, WATCH};
 use crate::args::{Global, UpArgs};
 use crate::client::{self, HostClient};
 use crate::cluster::peers::{RunningHosts, Standbys};
-use crate::cluster::{health, nats_events, outcomes};
+use crate::cluster::{health, outcomes};
 use crate::exit::{CommandExit, coded};
 use crate::observers::{ObserverLinks, Observers};
 use crate::output::{self, print_note};
@@ -15,6 +15,7 @@ use crate::{daily_verification, paths};
 use anyhow::Context as _;
 use manes_cluster::{RemoteListener, SharedLedger};
 use manes_ledger::{LedgerError, SharedLogError};
+use manes_nats::sections::SUBSCRIBING_MAX;
 use manes_partitions::Member;
 use manes_runtime::host::Host;
 use manes_server::FrontDoor;
@@ -30,9 +31,6 @@ use tokio::task::JoinHandle;
 
 /// Time limit for telling clients that the host has stopped.
 const FAREWELL: Duration = Duration::from_secs(1);
-
-/// The longest time for which the line "ready" waits for the sections of `[nats]`.
-const SUBSCRIBING_MAX: Duration = Duration::from_secs(5);
 
 /// Reasons to stop that are not errors.
 enum ServeEnd {
@@ -60,7 +58,7 @@ pub(super) async fn run(
         .context("the ledger's folder was removed")?;
     // This needs the ledger's lock, and must come before the first event is handled.
     let listener = socket::listen(&path)?;
-    let shared = process.parts.shared.clone();
+    let (shared, address) = (process.parts.shared.clone(), paths::shared_ledger(global)?);
     if let Some(shared) = &shared {
         host.share_with(Arc::new(RunningHosts(shared.clone())));
     }
@@ -105,7 +103,7 @@ pub(super) async fn run(
             shared.show_presence(&mut incoming).await?;
         }
         servers.push(ClientServer::spawn(|stop| {
-            nats_events::requests::serve(host.clone(), shared.clone(), incoming, stop)
+            manes_nats::requests::serve(host.clone(), shared.clone(), incoming, stop)
         }));
     }
     // Another host may have taken over already. The steps below then stop this host.
@@ -133,7 +131,7 @@ pub(super) async fn run(
     let ended = match begun {
         Ok(()) => tokio::select! {
             served = serve(global, &host, (&path, &links), subscribed, process, signals) => served,
-            never = Box::pin(nats_events::sections::exchange(global, &host, shared.as_ref(), starting)) => match never {},
+            never = Box::pin(manes_nats::sections::exchange(address.as_ref(), &host, shared.as_ref(), starting)) => match never {},
             never = background_work(global, &host, watching, shared.as_ref().map(|shared| (shared, member.as_ref())), public_url) => match never {},
             never = outcomes::take_own(&host, &late), if shared.is_some() => match never {},
         },
@@ -232,7 +230,7 @@ async fn background_work(
     let exchanged = async {
         match shared {
             Some((shared, member)) => tokio::select! {
-                never = nats_events::exchange(shared, host) => never,
+                never = manes_nats::exchange(shared, host) => never,
                 never = health::watch(shared, host) => never,
                 never = partition::keep_recalling(global, member) => never,
             },

@@ -3,7 +3,7 @@
 use super::search::{GraphSearch, Metadata, selected};
 use super::states::{Checkpoint, States, list, status};
 use crate::error::RouteError;
-use crate::handlers::events::{THREAD_BYTES_MAX, random_id};
+use crate::handlers::events::THREAD_BYTES_MAX;
 use crate::handlers::flows::selection;
 use crate::json::Json;
 use crate::parameters::{Parameters, names};
@@ -16,6 +16,7 @@ use axum::extract::{Path, State};
 use manes_api::ErrorCode;
 use manes_engine::content::memory_keys::of_audience;
 use manes_engine::content::time::rfc3339;
+use manes_runtime::host::clients::random_id;
 use manes_runtime::query;
 use schemars::JsonSchema;
 use serde::Deserialize;

@@ -1,10 +1,10 @@
 //! The request `add-checkpoint` of C2SP's `tlog-witness`.
 
-use crate::error::text;
+use crate::manifest::WitnessSection;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use manes_api::error_text as text;
 use manes_format::checkpoint::NOTE_BYTES_MAX;
 use manes_format::ids::Digest;
-use manes_runtime::manifest::WitnessSection;
 use reqwest::StatusCode;
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
 //! The places at which commands and hosts find each other's data.
 
-use crate::Misconfigured;
+use super::Misconfigured;
 use anyhow::Context as _;
 use manes_ledger::keystore::Keystore;
-use manes_server::verification;
 use manes_system::disk::RealDisk;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -63,7 +62,7 @@ pub fn check_not_shared(home: &Path, folder: &Path) -> Result<(), Misconfigured>
         )));
     }
     let keystore = Keystore::new(home, Arc::new(RealDisk));
-    let written = verification::ledger_in_checkpoint(&folder).and_then(|id| keystore.folder(&id));
+    let written = manes_ledger::ledger_in_checkpoint(&folder).and_then(|id| keystore.folder(&id));
     match written.filter(|written| written.starts_with(copies)) {
         Some(written) => Err(Misconfigured(format!(
             "the ledger in {} was copied to a server; use it with --ledger nats://HOST:PORT/{}",

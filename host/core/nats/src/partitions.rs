@@ -26,7 +26,8 @@ pub(super) fn own(host: &Host) -> Partition {
 
 /// The partition of an event, unless it is this one.
 pub(super) fn other_home(own: Partition, event: &MessageEvent) -> Option<u32> {
-    Some(manes_partitions::home_of(event.user(), own.count)).filter(|home| *home != own.number)
+    Some(manes_runtime::manifest::home_of(event.user(), own.count))
+        .filter(|home| *home != own.number)
 }
 
 /// A message for the stream of another partition.

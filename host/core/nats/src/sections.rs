@@ -3,8 +3,6 @@
 use super::incoming::{Origin, receive_from};
 use super::outgoing::publish_section;
 use super::{following, repeat};
-use crate::args::Global;
-use crate::paths;
 use futures_util::future::{join_all, join3};
 use manes_cluster::{
     Credentials, Problem, Publisher, ServerError, SharedAddress, SharedLedger, StreamReading,
@@ -18,7 +16,11 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::mpsc;
+
+/// The longest time for which the start of a host waits for the sections.
+pub const SUBSCRIBING_MAX: Duration = Duration::from_secs(5);
 
 const URL: &str = "NATS_URL";
 
@@ -26,15 +28,17 @@ const URL: &str = "NATS_URL";
 ///
 /// A manifest may come from a stranger. So the secret ones go only to a server that the user has named: that of the ledger, or the
 /// one in `NATS_URL`.
-fn server(global: &Global, manifest: &Manifest) -> Result<(SharedAddress, Credentials), String> {
+fn server(
+    ledger: Option<&SharedAddress>,
+    manifest: &Manifest,
+) -> Result<(SharedAddress, Credentials), String> {
     let parsed = |url: &str, place: &str| {
         let address = SharedAddress::of_servers(url);
         address.ok_or_else(|| format!("{place} is not an address such as nats://127.0.0.1:4222"))
     };
     let variable = std::env::var(URL).ok().filter(|url| !url.is_empty());
     let of_user = variable.map(|url| parsed(&url, URL)).transpose()?;
-    let of_ledger = paths::shared_ledger(global).map_err(|error| error.to_string())?;
-    let named = Vec::from_iter(of_user.into_iter().chain(of_ledger));
+    let named = Vec::from_iter(of_user.into_iter().chain(ledger.cloned()));
     let address = match &manifest.nats.url {
         Some(url) => parsed(
             manifest.variable(url, &mut Vec::new())?.reveal(),
@@ -52,19 +56,25 @@ fn server(global: &Global, manifest: &Manifest) -> Result<(SharedAddress, Creden
     )
 }
 
-/// Refuses a manifest whose sections could never connect.
-pub(crate) fn check(global: &Global, manifest: &Manifest) -> Result<(), String> {
+/// Refuses a manifest whose sections could never connect. `ledger` is the address of a shared ledger.
+///
+/// # Errors
+/// No server is named, or its address is invalid.
+pub fn check(ledger: Option<&SharedAddress>, manifest: &Manifest) -> Result<(), String> {
     let nats = &manifest.nats;
     match nats.inputs.is_empty() && nats.outputs.is_empty() {
         true => Ok(()),
-        false => server(global, manifest).map(drop),
+        false => server(ledger, manifest).map(drop),
     }
 }
 
-async fn connect(global: &Global, manifest: Arc<Manifest>) -> Result<UserServer, ServerError> {
-    let global = global.clone();
+async fn connect(
+    ledger: Option<&SharedAddress>,
+    manifest: Arc<Manifest>,
+) -> Result<UserServer, ServerError> {
+    let ledger = ledger.cloned();
     // A secret can come from a command.
-    let found = tokio::task::spawn_blocking(move || server(&global, &manifest)).await;
+    let found = tokio::task::spawn_blocking(move || server(ledger.as_ref(), &manifest)).await;
     let (address, credentials) = found.map_err(ServerError::new)?.map_err(ServerError::new)?;
     UserServer::connect(&address, &credentials).await
 }
@@ -75,11 +85,11 @@ fn subjects_of(output: &NatsOutput) -> &str {
 }
 
 /// Tries each section without changing anything. A success comes with a remark for the user, which may be empty.
-pub(crate) async fn try_all(
-    global: &Global,
+pub async fn try_all(
+    ledger: Option<&SharedAddress>,
     manifest: &Manifest,
 ) -> Vec<(String, Result<&'static str, ServerError>)> {
-    let connect = || connect(global, Arc::new(manifest.clone()));
+    let connect = || connect(ledger, Arc::new(manifest.clone()));
     let mut tried = Vec::new();
     for (name, input) in &manifest.nats.inputs {
         let reached = async { try_input(&connect().await?, manifest, input).await };
@@ -127,8 +137,8 @@ async fn try_input(
 }
 
 /// Exchanges events for the sections of the active manifest. `starting` is dropped when each input has tried to connect.
-pub(crate) async fn exchange(
-    global: &Global,
+pub async fn exchange(
+    ledger: Option<&SharedAddress>,
     host: &Host,
     shared: Option<&SharedLedger>,
     starting: mpsc::Sender<()>,
@@ -157,7 +167,7 @@ pub(crate) async fn exchange(
                         repeat(
                             |why| report(&what, why),
                             &what,
-                            || receive(global, host, (name, input), starting.lock().take()),
+                            || receive(ledger, host, (name, input), starting.lock().take()),
                         )
                         .await
                     }
@@ -168,7 +178,7 @@ pub(crate) async fn exchange(
                     repeat(
                         |why| report(&what, why),
                         &what,
-                        || publish(global, host, (name, output)),
+                        || publish(ledger, host, (name, output)),
                     )
                     .await
                 }));
@@ -180,12 +190,12 @@ pub(crate) async fn exchange(
 }
 
 async fn receive(
-    global: &Global,
+    ledger: Option<&SharedAddress>,
     host: &Host,
     (name, input): (&str, &NatsInput),
     starting: Option<mpsc::Sender<()>>,
 ) -> Result<Infallible, ServerError> {
-    let server = connect(global, host.manifest()).await?;
+    let server = connect(ledger, host.manifest()).await?;
     let subject = input.subject.as_ref().map(|subject| subject.as_str());
     let incoming = match &input.stream {
         Some(stream) => {
@@ -207,11 +217,11 @@ async fn receive(
 }
 
 async fn publish(
-    global: &Global,
+    ledger: Option<&SharedAddress>,
     host: &Host,
     (name, output): (&str, &NatsOutput),
 ) -> Result<Infallible, ServerError> {
-    let server = connect(global, host.manifest()).await?;
+    let server = connect(ledger, host.manifest()).await?;
     let publisher = Publisher::open(server, output.stream.as_deref(), subjects_of(output)).await?;
     publish_section(host, (name, output), publisher).await
 }

@@ -1,6 +1,6 @@
 //! A checkpoint with the proof that it extends an earlier tree.
 
-use crate::error::text;
+use manes_api::error_text as text;
 use manes_format::block::BlockHeader;
 use manes_format::checkpoint::{self, TreeHead};
 use manes_format::ids::Digest;

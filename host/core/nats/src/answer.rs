@@ -1,13 +1,13 @@
 //! The answer to a request from NATS.
 
-use crate::cluster::cloud_events;
+use crate::cloud_events;
 use manes_api::{ApiError, ErrorCode};
 use manes_cluster::Requester;
 use manes_engine::content::event::Event;
 use manes_format::ids::FlowId;
 use manes_runtime::host::SubmissionReceipt;
+use manes_runtime::host::clients::WaitEnd;
 use manes_runtime::query::{self, FlowRecord};
-use manes_server::WaitEnd;
 use serde::Serialize;
 use serde_json::value::RawValue;
 

@@ -5,14 +5,14 @@
 mod proof;
 mod protocol;
 
-use crate::error::text;
+use crate::host::Host;
+use crate::manifest::WitnessSection;
+use crate::query::WitnessState;
 use futures_util::future::{BoxFuture, join_all};
+use manes_api::error_text as text;
 use manes_format::checkpoint;
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_format::witness::{CONFLICT, COSIGNED, WitnessBody};
-use manes_runtime::host::Host;
-use manes_runtime::manifest::WitnessSection;
-use manes_runtime::query::WitnessState;
 use manes_system::System;
 use proof::Offer;
 use protocol::Answer;

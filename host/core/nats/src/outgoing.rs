@@ -1,7 +1,7 @@
 //! Publishes the durable events of the ledger, in the order of their records.
 
 use super::message::{SENDER_HEADER, submitter};
-use crate::cluster::cloud_events;
+use crate::cloud_events;
 use manes_cluster::{OutgoingEvents, OutgoingMessage, Publisher, ServerError, SharedLedger};
 use manes_engine::content::event::{Event, KEPT};
 use manes_format::record::{Envelope, RecordKind};

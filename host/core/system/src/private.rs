@@ -1,8 +1,8 @@
 //! Folders that other users of this machine can neither read nor change.
 
-use std::fs::{self, DirBuilder, File, Metadata};
+use std::fs::{self, DirBuilder, File, Metadata, Permissions};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use thiserror::Error;
 
@@ -103,4 +103,42 @@ pub fn open(folder: &Path) -> Result<Option<File>, PrivateError> {
         });
     }
     Ok(Some(open))
+}
+
+/// Removes the permissions of other users from a folder and its content. Returns false if they had none on the folder.
+///
+/// # Errors
+/// The operating system refused it.
+pub fn restrict(folder: &Path) -> io::Result<bool> {
+    let found = fs::metadata(folder)?;
+    if found.mode() & OTHERS == 0 {
+        return Ok(false);
+    }
+    restrict_inside(folder)?;
+    // The folder comes last: if this is interrupted, the next call repeats everything.
+    restrict_one(folder, &found)?;
+    Ok(true)
+}
+
+fn restrict_inside(folder: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        // This is the metadata of the entry itself. The target of a link can be anything, and stays
+        // unchanged.
+        let found = entry.metadata()?;
+        if found.is_dir() {
+            restrict_inside(&entry.path())?;
+        }
+        if !found.is_symlink() {
+            restrict_one(&entry.path(), &found)?;
+        }
+    }
+    Ok(())
+}
+
+fn restrict_one(path: &Path, found: &Metadata) -> io::Result<()> {
+    fs::set_permissions(
+        path,
+        Permissions::from_mode(found.mode() & 0o7777 & !OTHERS),
+    )
 }

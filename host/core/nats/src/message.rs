@@ -1,6 +1,6 @@
 //! The event in a message of another program.
 
-use crate::cluster::cloud_events::{self, ForeignEvent};
+use crate::cloud_events::{self, ForeignEvent};
 use manes_cluster::IncomingEvent;
 use manes_engine::content::event::{EventContent, EventData, NATS_SECTION, THREAD, TRUSTED, USER};
 use manes_format::ids::{hash, hex};

@@ -8,9 +8,9 @@ use super::order::{Order, Turn};
 use super::partitions;
 use manes_api::{ApiError, ErrorCode};
 use manes_cluster::{IncomingRequest, IncomingRequests, SharedLedger};
-use manes_runtime::host::{Host, Submission, SubmissionReceipt};
+use manes_runtime::host::clients;
+use manes_runtime::host::{Host, HostError, Submission, SubmissionReceipt};
 use manes_runtime::query;
-use manes_server::RouteError;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{JoinSet, spawn_blocking};
@@ -21,7 +21,7 @@ const WAITING_MAX: usize = 1024;
 const WAIT_MS_MAX: u64 = 300_000;
 
 /// Accepts requests until `stop` resolves, and returns when all of them are answered.
-pub(crate) async fn serve(
+pub async fn serve(
     host: Arc<Host>,
     shared: SharedLedger,
     mut incoming: IncomingRequests,
@@ -115,7 +115,7 @@ impl Request {
         Ok(Self {
             submission: Submission {
                 submitter: PRINCIPAL.to_owned(),
-                id: id.or(event.id).unwrap_or_else(manes_server::random_id),
+                id: id.or(event.id).unwrap_or_else(clients::random_id),
                 topic,
                 content: event.content,
             },
@@ -128,8 +128,8 @@ impl Request {
         match submit(host, self.submission, self.turn).await {
             Ok(receipt) => outcome(host, receipt, self.wait_ms)
                 .await
-                .unwrap_or_else(|error| Answer::open(&receipt, Some(error.into()))),
-            Err(error) => Answer::refused(error.into()),
+                .unwrap_or_else(|error| Answer::open(&receipt, Some(error))),
+            Err(error) => Answer::refused(error),
         }
     }
 }
@@ -138,29 +138,29 @@ async fn submit(
     host: &Arc<Host>,
     submission: Submission,
     mut turn: Turn,
-) -> Result<SubmissionReceipt, RouteError> {
+) -> Result<SubmissionReceipt, ApiError> {
     turn.begin().await;
     // The host itself refuses an invalid topic.
     if let Ok(topic) = submission.topic.parse()
         && host.routes().await?.subscribers(&topic).is_empty()
     {
         let why = format!("no agent subscribes to {topic}");
-        return Err(ApiError::new(ErrorCode::Refused, why).into());
+        return Err(ApiError::new(ErrorCode::Refused, why));
     }
-    Ok(manes_server::submit_turn(host, submission).await?)
+    Ok(clients::submit(host, submission, None).await?)
 }
 
 async fn outcome(
     host: &Host,
     receipt: SubmissionReceipt,
     wait_ms: u64,
-) -> Result<Answer, RouteError> {
-    let wait = manes_server::wait(host, &receipt, Some(wait_ms)).await?;
+) -> Result<Answer, ApiError> {
+    let wait = clients::wait(host, &receipt, Some(wait_ms)).await?;
     let ledger = host.ledger().clone();
     let read = move || {
         Ok(Answer::of(
             &receipt,
-            query::gather(&ledger, receipt.flow)?,
+            query::gather(&ledger, receipt.flow).map_err(HostError::Ledger)?,
             wait,
         ))
     };

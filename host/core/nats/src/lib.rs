@@ -1,6 +1,7 @@
 //! Exchanges events with other NATS programs, while this host writes the ledger.
 
 mod answer;
+mod cloud_events;
 mod delayed;
 mod incoming;
 mod message;
@@ -8,8 +9,8 @@ mod order;
 mod outgoing;
 mod partitions;
 mod refused;
-pub(crate) mod requests;
-pub(crate) mod sections;
+pub mod requests;
+pub mod sections;
 
 use incoming::receive;
 use manes_cluster::{Problem, ServerError, SharedLedger};
@@ -26,7 +27,7 @@ const RECOVERED_AFTER: Duration = Duration::from_secs(8);
 const LOOK: Duration = Duration::from_millis(200);
 
 /// Exchanges events in both directions, on the subjects of a shared ledger.
-pub(crate) async fn exchange(shared: &SharedLedger, host: &Host) -> Infallible {
+pub async fn exchange(shared: &SharedLedger, host: &Host) -> Infallible {
     let report = |kind| {
         move |why| {
             shared.set_problem(kind, why);
