@@ -34,6 +34,8 @@ const CONTEXT_FULL: [&str; 15] = [
 pub(crate) struct EndpointError {
     pub(crate) status: Option<u16>,
     pub(crate) reason: String,
+    /// True if the reason comes from the server, and not from the host.
+    pub(crate) is_of_server: bool,
     /// What the provider's code for the error means. `None` without a known code.
     pub(crate) meaning: Option<Meaning>,
     /// True if the same request may succeed later.
@@ -69,6 +71,7 @@ impl EndpointError {
     pub(crate) fn refused(reason: impl Into<String>) -> Self {
         Self {
             status: None,
+            is_of_server: false,
             reason: reason.into(),
             meaning: None,
             may_pass: false,
@@ -160,6 +163,7 @@ impl EndpointError {
     pub(crate) fn from_status(status: u16, retry_after: Option<Duration>, message: &str) -> Self {
         Self {
             status: Some(status),
+            is_of_server: true,
             may_pass: matches!(status, 408 | 409 | 425 | 429 | 500..),
             retry_after,
             // A gateway has stopped waiting for the model.
@@ -295,7 +299,7 @@ impl EndpointError {
     pub(crate) fn with_advice(&self) -> String {
         let advice = match self.status {
             // The host's own errors bring their advice.
-            _ if self.may_pass || !self.reason.starts_with("status") => return self.reason.clone(),
+            _ if self.may_pass || !self.is_of_server => return self.reason.clone(),
             _ if self.meaning == Some(Meaning::Content) => {
                 return format!("{} (the provider refused the content)", self.reason);
             }

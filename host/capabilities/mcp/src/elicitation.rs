@@ -80,6 +80,8 @@ pub(crate) fn refusal(given: &GivenAnswer) -> Option<String> {
     })
 }
 
+const ASK: &str = "`ask = true`";
+
 fn allowing(server: &str, lines: &str) -> String {
     format!("to let the server ask people, add {lines} to [mcp.{server}]")
 }
@@ -92,12 +94,13 @@ pub(crate) fn unasked(server: &str, questions: &[ToolQuestion]) -> String {
             Some(url) => format!("the user has to open {url} ({message:?}); "),
             None => format!("it asks {message:?}; "),
         });
-    shown.chain([allowing(server, "`ask = true`")]).collect()
+    shown.chain([allowing(server, ASK)]).collect()
 }
 
 /// Adds the missing lines of the manifest to an error, if the server has failed because it could not ask.
 pub(crate) fn advised(error: String, server: &str, section: &McpSection) -> String {
-    if !error.to_lowercase().contains("elicitation") || error.contains("`ask = true`") {
+    let is_advised = error.contains(&allowing(server, ASK));
+    if !error.to_lowercase().contains("elicitation") || is_advised {
         return error;
     }
     let lines = match (
@@ -107,7 +110,7 @@ pub(crate) fn advised(error: String, server: &str, section: &McpSection) -> Stri
         (true, false) => return error,
         (true, true) => "`legacy = true`",
         (false, true) => "`ask = true` and `legacy = true`",
-        (false, false) => "`ask = true`",
+        (false, false) => ASK,
     };
     let advice = allowing(server, lines);
     tracing::warn!(target: "manes::manifest", "a tool of {server} has failed; {advice}");

@@ -215,6 +215,12 @@ impl LimitKey {
         )
     }
 
+    /// True if the recorded message of an end names this limit, as each [`Self::advice`] does. The record has no other field for it.
+    #[must_use]
+    pub fn is_named_in(self, message: &str) -> bool {
+        message.contains(self.key())
+    }
+
     /// Advice if the limit `value` was too low and at least `needed` was necessary: the manifest
     /// line that raises the limit in `section`. If the maximum is too low as well, the advice names
     /// another solution.
@@ -341,6 +347,14 @@ impl Limits {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_advice_names_its_limit() {
+        for needed in [2, u64::MAX] {
+            let advice = LimitKey::MemoryMib.advice("[agent.a]", 1, needed);
+            assert!(LimitKey::MemoryMib.is_named_in(&advice), "{advice}");
+        }
+    }
 
     #[test]
     fn every_limit_has_a_row() {

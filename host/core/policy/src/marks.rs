@@ -34,6 +34,12 @@ pub const SAVES_ATTACHMENT: &str = "Saves a file that the user has attached into
 pub const INSTRUCTIONS: &str = "\n\nFrom my chat page: instructions for this answer ";
 /// Follows a streamed text in protocols that cannot take it back.
 pub const WITHDRAWN: &str = "[The text above is withdrawn.]";
+/// Ends the answer to a chat client while its flow waits for a person.
+pub const WAITING: &str = "[This request waits for a person.]";
+/// Ends the answer to a chat client that could not wait for its flow.
+pub const UNFINISHED: &str = "[This request is not finished yet.]";
+/// Begin the references to an attached picture and to another file.
+pub const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
 
 /// Fixed words around a varying text.
 #[derive(Debug, Clone, Copy)]
@@ -121,6 +127,10 @@ mod tests {
         assert_eq!(
             digest.to_string(),
             "4748f5b24498f131b0f0807c4c519dd98545aacc37a3d19cac88466b45682417"
+        );
+        assert_eq!(
+            [WAITING, UNFINISHED, &REFERENCES.concat()].concat(),
+            "[This request waits for a person.][This request is not finished yet.](a picture, #(a file, #"
         );
         assert_eq!(
             CUT_OFF.inner("(the answer is cut off here, a)"),

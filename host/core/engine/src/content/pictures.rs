@@ -6,6 +6,7 @@
 
 use super::reading::Reading;
 use manes_format::ids::Digest;
+use manes_policy::marks::REFERENCES;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -14,8 +15,6 @@ use std::sync::Arc;
 
 /// The note of a call that lists its pictures.
 pub const PICTURES: &str = "pictures";
-/// The beginnings of references.
-const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
 
 /// A picture, or another attached file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -68,7 +68,7 @@ pub(super) fn past_failure(
     // A replay enforces neither deadlines nor most limits, so any component would get past them.
     let was_own = match status {
         EndStatus::Trapped | EndStatus::OutOfFuel => true,
-        EndStatus::Limit => recorded.message().contains(LimitKey::MemoryMib.key()),
+        EndStatus::Limit => LimitKey::MemoryMib.is_named_in(&recorded.message()),
         // The run computes much less, as after the removal of an endless loop.
         EndStatus::Deadline => run.fuel < recorded.end.as_ref()?.envelope.fuel? / 2,
         other => is_guests(other),

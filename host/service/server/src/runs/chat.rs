@@ -6,8 +6,8 @@ use manes_runtime::query::Cursor;
 use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
 
-pub(super) const WAITING: &str = "[This request waits for a person.]";
-pub(super) const UNFINISHED: &str = "[This request is not finished yet.]";
+pub(super) use manes_policy::marks::{UNFINISHED, WAITING};
+
 /// The id of the message with the results. No record of a call has this position.
 const RESULT: u64 = 0;
 
