@@ -30,7 +30,15 @@ def new_files(commit: str) -> list[str]:
     """The files that the commit does not have, including those that are not committed yet."""
     if subprocess.run(["git", "cat-file", "-e", commit], check=False).returncode != 0:
         sys.exit(f"this clone lacks the commit {commit}; run `git fetch --unshallow`")
-    added = git("diff", "-z", "--name-only", "--find-renames", "--diff-filter=A", commit)
+    added = git("diff", "-z", "--name-only", "--find-renames", "-l0", "--diff-filter=A", commit)
+    # A file that has changed much is recognised only in the commit that has moved it.
+    old = set(git("ls-tree", "-r", "-z", "--name-only", commit))
+    options = ["-z", "--reverse", "--format=", "--name-status", "--find-renames", "-l0", "--diff-filter=R"]
+    moves = git("log", *options, f"{commit}..HEAD")
+    for source, target in zip(moves[1::3], moves[2::3], strict=True):
+        if source in old:
+            old.add(target)
+    added = [file for file in added if file not in old]
     return [file for file in added + git("ls-files", "-z", "--others", "--exclude-standard") if Path(file).is_file()]
 
 

@@ -41,8 +41,8 @@ class Lint(unittest.TestCase):
         self.git("add", ".")
         self.git("commit", "--quiet", "--message", "The release")
 
-    def lint(self):
-        return subprocess.run([sys.executable, LINT, "HEAD"], cwd=self.folder, capture_output=True, text=True)
+    def lint(self, release="HEAD"):
+        return subprocess.run([sys.executable, LINT, release], cwd=self.folder, capture_output=True, text=True)
 
     def test_each_fault_in_a_new_file_is_found(self):
         self.release({})
@@ -51,6 +51,13 @@ class Lint(unittest.TestCase):
         self.assertEqual(ran.returncode, 1)
         for name, (_, checker) in FAULTS.items():
             self.assertRegex(ran.stderr, rf"(?s){checker} failed:\n((?! failed:\n).)*{name.removeprefix('example/')}")
+
+    def test_an_old_file_stays_exempt_after_it_was_moved_and_then_rewritten(self):
+        self.release({"unused.py": "import os\n"})
+        self.git("mv", "unused.py", "moved.py")
+        self.git("commit", "--quiet", "--message", "Move it")
+        self.write({"moved.py": "import json, sys\n"})
+        self.assertEqual(self.lint("HEAD~").returncode, 0)
 
     def test_old_files_are_exempt_and_tests_need_no_types(self):
         self.release({name: text for name, (text, _) in FAULTS.items()})

@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-TEAM = HERE.parents[2] / "host/build/templates/patterns/approval"
+TEAM = HERE.parents[2] / "host/tools/build/templates/patterns/approval"
 
 MANIFEST = """\
 results = ["hello.greeted", "script.done", "notes.*"]
