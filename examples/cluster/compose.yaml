@@ -22,7 +22,7 @@ x-server-variables: &server-variables
 
 # The image has no program that could ask for /healthz, so the proxy checks the hosts.
 x-host: &host
-  image: manes:0.5.0
+  image: manes:0.6.0
   pull_policy: never
   command:
     - up

@@ -7,7 +7,7 @@ resources:
 images:
   - name: manes
     newName: registry.example.com/manes
-    newTag: 0.5.0
+    newTag: 0.6.0
 configMapGenerator:
   - name: nats
     files: [nats.conf]
