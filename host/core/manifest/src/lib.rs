@@ -15,6 +15,7 @@ mod credentials;
 mod documents;
 pub mod dotenv;
 mod front_door;
+mod given;
 mod grants;
 mod imports;
 mod invalid;
@@ -65,6 +66,7 @@ pub use credentials::section::{SecretReference, SecretSection, SecretValue, Vari
 pub use credentials::user_secrets::{UserCredentials, UserValues};
 pub use documents::DocumentsSection;
 pub use front_door::{NotifySection, SignatureScheme, WebhookSection};
+pub use given::{GivenComponent, GivenComponents};
 pub use lock::{ComponentLock, LockedComponent, REGISTRY_SCHEME};
 pub use manes_policy::did_you_mean;
 pub use memory::MemorySection;
@@ -149,7 +151,7 @@ pub struct Manifest {
     /// data.
     #[schemars(extend("examples" = [["shop.>"]]))]
     pub cloudevents: Vec<Pattern>,
-    /// The most that all agents together may use, as [budgets](models.md#budgets).
+    /// The most that all agents together may use, as [budgets](rules.md#budgets).
     #[schemars(extend("examples" = [["$20 per day"]]))]
     pub budget: Vec<Budget>,
     /// [Restrictions](rules.md#restrictions) on the calls of all agents, roles and workflows.
@@ -238,6 +240,9 @@ pub struct Manifest {
     /// The deployed project to which this manifest belongs. Its files and components replace those in `folder`.
     #[serde(skip)]
     pub stored: Option<Arc<Project>>,
+    /// The components that are in memory instead of a file.
+    #[serde(skip)]
+    pub given: GivenComponents,
     /// The partition whose shares this manifest has. Only [`Manifest::for_partition`] sets it.
     #[serde(skip)]
     pub partition: Option<Partition>,
@@ -290,6 +295,7 @@ impl Manifest {
     pub fn adopt(&mut self, other: &Self, name: &str) {
         self.agent.remove(name);
         self.capability.remove(name);
+        self.adopt_given(&other.given, name);
         if let Some(mut section) = other.agent_of(name) {
             // The agent keeps those restrictions for all agents that only the other manifest contains.
             let mut lines = other.agent_grants(&section).restrict;

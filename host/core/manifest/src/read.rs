@@ -51,7 +51,7 @@ impl Manifest {
     }
 
     /// Replaces the addresses of registries by the downloaded components.
-    fn with_downloaded(mut self, path: &Path) -> Result<Self, ManifestError> {
+    pub(super) fn with_downloaded(mut self, path: &Path) -> Result<Self, ManifestError> {
         if self.packages().next().is_some() {
             let lock = ComponentLock::read(&self.folder)?;
             let used = self.use_downloaded(&lock);
@@ -68,10 +68,17 @@ impl Manifest {
     /// # Errors
     /// The file cannot be read, or the manifest is not valid.
     pub fn read_with_addresses(path: &Path) -> Result<Self, ManifestError> {
-        let text = text_file::read(path).map_err(|source| ManifestError::Read {
+        Self::from_text(&Self::read_text(path)?, path)
+    }
+
+    pub(super) fn read_text(path: &Path) -> Result<String, ManifestError> {
+        text_file::read(path).map_err(|source| ManifestError::Read {
             path: path.to_owned(),
             source,
-        })?;
+        })
+    }
+
+    pub(super) fn from_text(text: &str, path: &Path) -> Result<Self, ManifestError> {
         let folder = path
             .parent()
             .filter(|p| !p.as_os_str().is_empty())
@@ -82,7 +89,7 @@ impl Manifest {
                 path: path.to_owned(),
                 source,
             })?;
-        let mut manifest = Self::parse(&text, &folder)
+        let mut manifest = Self::parse(text, &folder)
             .and_then(Self::with_checked_rules)
             .map_err(|message| ManifestError::Invalid {
                 path: path.to_owned(),

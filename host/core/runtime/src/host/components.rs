@@ -106,11 +106,7 @@ impl Host {
             let loaded = match given.or_else(|| read.get(&key).cloned()) {
                 Some(loaded) => loaded,
                 None => {
-                    let source = ComponentSource {
-                        role,
-                        name,
-                        path: &path,
-                    };
+                    let source = ComponentSource::of(manifest, role, name, &path);
                     let loaded = self.component(source, stored).await?;
                     read.insert(key, loaded.clone());
                     loaded

@@ -66,16 +66,9 @@ impl Host {
         let elsewhere = path.is_some_and(|path| path != own);
         let path = path.map_or(own, Path::to_path_buf);
         let folders = folder_grants::open(manifest, name)?;
-        let loaded = self
-            .component(
-                ComponentSource {
-                    role,
-                    name,
-                    path: &path,
-                },
-                None,
-            )
-            .await?;
+        let mut source = ComponentSource::of(manifest, role, name, &path);
+        source.given = source.given.filter(|_| !elsewhere);
+        let loaded = self.component(source, None).await?;
         if let Some(agent) = manifest.agent.get(name) {
             // The plan checks this too, but knows only the manifest's file.
             deploy::check_handler(&loaded, &agent.config).map_err(|source| HostError::Load {

@@ -48,6 +48,8 @@ pub(super) struct ComponentSource<'a> {
     pub(super) role: Role,
     pub(super) name: &'a str,
     pub(super) path: &'a Path,
+    /// The content, if there is no file.
+    pub(super) given: Option<&'a [u8]>,
 }
 
 /// An owned [`ComponentSource`], to move it to another thread.
@@ -64,11 +66,22 @@ impl OwnedComponentSource {
             role: self.role,
             name: &self.name,
             path: &self.path,
+            given: None,
         }
     }
 }
 
-impl ComponentSource<'_> {
+impl<'a> ComponentSource<'a> {
+    /// The component of the section `name`.
+    pub(super) fn of(manifest: &'a Manifest, role: Role, name: &'a str, path: &'a Path) -> Self {
+        Self {
+            role,
+            name,
+            path,
+            given: manifest.given.get(name).map(|given| &*given.bytes),
+        }
+    }
+
     pub(super) fn to_owned(self) -> OwnedComponentSource {
         OwnedComponentSource {
             role: self.role,
@@ -97,6 +110,9 @@ impl ComponentSource<'_> {
 
     /// Reads the file. A host that takes over reads the artifacts of its ledger, where a program lies beside its interpreter.
     pub(super) fn read(&self) -> Result<Vec<u8>, HostError> {
+        if let Some(bytes) = self.given {
+            return Ok(bytes.to_vec());
+        }
         let read = |path: &Path| std::fs::read(path).map_err(|source| self.unread(source));
         let bytes = read(self.path)?;
         Ok(match program::interpreter_of(&bytes) {
@@ -138,6 +154,9 @@ impl ComponentSource<'_> {
     /// Checks the size and the first bytes of the file, without compiling it.
     fn glance(&self) -> Result<(), HostError> {
         let read_head = || {
+            if let Some(bytes) = self.given {
+                return Ok((bytes.len() as u64, bytes.iter().take(8).copied().collect()));
+            }
             let mut file = File::open(self.path)?;
             let bytes = file.metadata()?.len();
             let mut head = Vec::new();
@@ -277,12 +296,7 @@ impl PreparedManifest {
     pub fn glance(manifest: &Manifest, own: &ProtectedFolders) -> Result<(), HostError> {
         let mut folders = BTreeMap::new();
         for (role, name, path) in &sources(manifest) {
-            ComponentSource {
-                role: *role,
-                name,
-                path,
-            }
-            .glance()?;
+            ComponentSource::of(manifest, *role, name, path).glance()?;
             folders.insert((*name).to_owned(), folder_grants::open(manifest, name)?);
         }
         folder_grants::check(manifest, &folders, own)
@@ -296,11 +310,7 @@ impl PreparedManifest {
     pub fn compile(wasm: &WasmEngine, manifest: &Manifest) -> Result<Self, HostError> {
         let mut prepared = Self::default();
         for (role, name, path) in sources(manifest) {
-            let source = ComponentSource {
-                role,
-                name,
-                path: &path,
-            };
+            let source = ComponentSource::of(manifest, role, name, &path);
             let loaded = prepared.load(wasm, source)?;
             source.fits(&loaded)?;
             let grants = manifest.grants(name).unwrap_or_default();
