@@ -3,10 +3,13 @@
 //! Goal: Rust functions of an application are under the same rules and record as components. Method: the tests run the example, and
 //! embed hosts themselves, with the example as their helper.
 
+mod small;
+
 use crate::cli::cmd::{Cmd, binary};
 use crate::cli::desk::{Desk, repository};
+use crate::shared::server::NatsServer;
 use crate::users::manes;
-use manes_embed::{Capability, Error, Event, Helpers, Host, Outcome};
+use manes_embed::{Capability, Component, Error, Event, Helpers, Host, Outcome};
 use manes_tests::components;
 use std::sync::{Arc, Mutex};
 
@@ -170,6 +173,55 @@ async fn mistakes_of_the_application_are_errors_and_the_host_goes_on() -> Result
     host.stop().await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_subjects_of_the_manifest_reach_an_embedded_host() -> Result<(), Error> {
+    let server = NatsServer::start("");
+    let desk = till("shop:till/prices");
+    let manifest = std::fs::read_to_string(desk.manifest()).unwrap();
+    let sections = "[nats.in.orders]\nsubject = 'shop.orders'\ntopic = 'order.placed'\n\
+                    [nats.out.prices]\ntopic = 'order.priced'\nsubject = 'shop.prices'";
+    let url = server.ledger("", "");
+    desk.write_manifest(&format!("{manifest}[nats]\nurl = '{url}'\n{sections}"));
+    let prices = Capability::new("prices", WIT).read("prices.price", |_, _: (String,)| async {
+        Ok::<_, String>(400)
+    });
+    let mut client = server.client();
+    client.subscribe("shop.prices");
+    client.await_server();
+    let host = start(&desk, prices).await?;
+    client.publish("shop.orders", "\"tea\"");
+    assert_eq!(client.message().payload, b"200");
+    host.stop().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn components_from_bytes_stand_beside_those_of_the_file() -> Result<(), Error> {
+    let desk = till("shop:till/prices");
+    let prices = Capability::new("prices", WIT).read("prices.price", |_, _: (String,)| async {
+        Ok::<_, String>(400)
+    });
+    let host = start(&desk, prices).await?;
+    let greeter = |name| {
+        Component::agent(name, std::fs::read(components::path("greeter")).unwrap())
+            .subscribe("hello.asked")
+            .publish("hello.greeted")
+            .result("hello.greeted")
+    };
+    let taken = host.load_component(greeter("cashier")).await.unwrap_err();
+    assert!(
+        taken.to_string().contains("already has a section"),
+        "{taken}"
+    );
+    host.load_component(greeter("greeter")).await?;
+    host.load("cashier").await?;
+    let ran = manes(&desk, "run hello.asked")
+        .arg(r#"{"name":"Ada"}"#)
+        .ok();
+    assert!(ran.stdout.contains("Hello, Ada"), "{}", ran.stdout);
+    assert!(!ran.stderr.contains("manes apply"), "{}", ran.stderr);
+    host.stop().await
+}
+
 #[test]
 fn a_project_imports_the_wit_file_of_an_application() {
     let desk = Desk::new("");
@@ -180,7 +232,8 @@ fn a_project_imports_the_wit_file_of_an_application() {
     .unwrap();
     manes(&desk, "wit add till.wit").refuses(2, &["not valid WIT"]);
     std::fs::write(desk.folder().join("till.wit"), WIT).unwrap();
-    manes(&desk, "wit add till.wit").ok();
+    let advice = manes(&desk, "wit add till.wit").ok().stderr;
+    assert!(!advice.contains("component ="), "{advice}");
     let imports = std::fs::read_to_string(desk.folder().join("wit/imports.wit")).unwrap();
     assert!(
         imports.contains("import shop:till/prices@1.0.0;"),

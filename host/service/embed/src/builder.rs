@@ -1,47 +1,64 @@
 //! The start of a host.
 
 use crate::capability::Capability;
+use crate::component::Component;
+use crate::edition::{self, Additions};
 use crate::error::Error;
 use crate::helpers::Helpers;
 use crate::host::{Host, Running};
-use anyhow::{Context as _, ensure};
+use crate::subjects;
+use anyhow::ensure;
 use manes_engine::providers::host_providers;
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_ledger::{EmbeddedLedger, Ledger, LedgerOptions};
 use manes_runtime::host::{self as runtime, PreparedManifest, ProtectedFolders};
-use manes_runtime::manifest::Manifest;
-use manes_runtime::opening::{paths, with_manifest_line};
-use manes_server::{LedgerFolders, authenticated_as, host_api, socket};
-use manes_system::System;
-use manes_wiring::Services;
+use manes_runtime::manifest::{GivenComponents, Manifest};
+use manes_runtime::opening::{self, paths, with_manifest_line};
+use manes_system::{System, private};
 use std::path::{PathBuf, absolute};
 use std::sync::Arc;
-use tokio::sync::oneshot;
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinSet, spawn_blocking};
 
 /// The settings of a [`Host`].
 #[derive(Debug)]
 #[must_use]
 pub struct Builder {
-    manifest: PathBuf,
+    manifest: Option<PathBuf>,
     home: Option<PathBuf>,
     ledger: Option<PathBuf>,
     capabilities: Vec<Capability>,
+    components: Vec<Component>,
+}
+
+#[derive(Clone)]
+struct Folders {
+    ledger: PathBuf,
+    home: PathBuf,
 }
 
 impl Host {
     /// Begins the settings of a host for the project with this `manes.toml`.
-    pub fn builder(_: Helpers, manifest: impl Into<PathBuf>) -> Builder {
+    pub fn builder(helpers: Helpers, manifest: impl Into<PathBuf>) -> Builder {
         Builder {
-            manifest: manifest.into(),
-            home: None,
-            ledger: None,
-            capabilities: Vec::new(),
+            manifest: Some(manifest.into()),
+            ..Builder::new(helpers)
         }
     }
 }
 
 impl Builder {
+    /// Begins the settings of a host without a manifest, which runs only your [components](Self::component). Relative paths, such as that
+    /// of the default ledger, start at the current folder.
+    pub const fn new(_: Helpers) -> Self {
+        Self {
+            manifest: None,
+            home: None,
+            ledger: None,
+            capabilities: Vec::new(),
+            components: Vec::new(),
+        }
+    }
+
     /// Sets the folder for private keys and compiled code. The default is that of the commands: `MANES_HOME`, or the user's data folder.
     pub fn home(mut self, folder: impl Into<PathBuf>) -> Self {
         self.home = Some(folder.into());
@@ -60,6 +77,12 @@ impl Builder {
         self
     }
 
+    /// Adds an agent or a capability from bytes, beside those of the manifest.
+    pub fn component(mut self, component: Component) -> Self {
+        self.components.push(component);
+        self
+    }
+
     /// Builds the components whose sources have changed, and starts the host. It continues the flows that an earlier host has left open.
     ///
     /// # Errors
@@ -68,7 +91,7 @@ impl Builder {
         Box::pin(self.open()).await.map_err(Error::of)
     }
 
-    fn folders(&self, manifest: &Manifest) -> anyhow::Result<LedgerFolders> {
+    fn folders(&self, manifest: &Manifest) -> anyhow::Result<Folders> {
         let variable = std::env::var_os("MANES_LEDGER").filter(|value| !value.is_empty());
         let of_project = || {
             manifest
@@ -86,69 +109,94 @@ impl Builder {
         );
         let home = absolute(self.home.clone().map_or_else(paths::home, Ok)?)?;
         paths::check_not_shared(&home, &ledger)?;
-        Ok(LedgerFolders {
+        Ok(Folders {
             ledger: absolute(ledger)?,
             home,
         })
     }
 
-    async fn open(self) -> anyhow::Result<Host> {
+    fn read_manifest(&mut self) -> anyhow::Result<Manifest> {
+        let mut given = GivenComponents::new();
+        for component in self.components.drain(..) {
+            let (name, component) = component.into_given()?;
+            ensure!(
+                !given.contains_key(&name),
+                "two components are named {name}"
+            );
+            given.insert(name, component);
+        }
+        let manifest = Manifest::read_with_given(self.manifest.as_deref(), &given)?;
+        subjects::check(&manifest)?;
+        Ok(manifest)
+    }
+
+    async fn open(mut self) -> anyhow::Result<Host> {
         manes_tls::Company::check().map_err(anyhow::Error::msg)?;
-        let files = Arc::new(Manifest::read(&self.manifest)?);
+        let files = Arc::new(self.read_manifest()?);
         let folders = self.folders(&files)?;
-        let wasm = manes_runtime::opening::engine(&folders.home, WasmEngine::new)?;
+        let wasm = opening::engine(&folders.home, WasmEngine::new)?;
         let mut providers = host_providers(&wasm);
         for capability in self.capabilities {
             providers = providers.with_capability(Arc::new(capability.into_provider()?));
         }
-        manes_build::builder::refresh(&files, &folders.home, |line| tracing::info!("{line}"))
-            .await?;
+        edition::build_all(&files, &folders.home).await?;
         let needed = (wasm.clone(), files.clone(), folders.clone());
         let (prepared, ledger) =
             spawn_blocking(move || prepare(&needed.0, &needed.1, &needed.2)).await??;
-        let manifest = manes_runtime::opening::deployed(&ledger, &files)?
-            .map_or(files, |(_, stored)| Arc::new(stored));
-        // Through this socket, commands such as `manes answer` reach the host. It needs the ledger's lock.
-        let control = paths::control_socket(&folders.home, &folders.ledger)
-            .context("the ledger's folder was removed")?;
-        let listener = socket::listen(&control)?;
-        let services = Services::new(Some(&folders.home));
+        let manifest = active_manifest(&ledger, files)?;
+        let additions = Additions::new(&folders.home, &folders.ledger);
         let prepared = prepared
             .with_providers(Arc::new(providers))
-            .with_supplied(services.all());
+            .with_supplied(additions.supplied());
         let started =
             runtime::Host::start_prepared(ledger, wasm, System::real(), manifest.clone(), prepared)
                 .await;
         if started.is_err() {
-            services.close().await;
+            additions.close().await;
         }
         let host = Arc::new(started.map_err(|error| with_manifest_line(&manifest, error))?);
         host.set_last_duty(manes_runtime::witnesses::last_round);
-        let mut tasks = manes_wiring::duties(&host, folders.ledger.clone(), None);
-        let api = host_api(host.clone(), folders.clone()).layer(authenticated_as("client/cli"));
-        tasks.spawn(async {
-            let (_running, stop) = oneshot::channel();
-            socket::serve(listener, api, stop).await;
-        });
-        let embedded = Host::new(
-            host.clone(),
-            folders.home,
-            Running {
-                tasks,
-                control,
-                services,
-            },
-        );
-        host.begin().await?;
-        Ok(embedded)
+        let mut running = Running {
+            tasks: JoinSet::new(),
+            additions,
+        };
+        if let Err(error) = begin(&host, &mut running).await {
+            let _follows_from_it = running.stop(host).await;
+            return Err(error);
+        }
+        Ok(Host::new(host, folders.home, running))
     }
+}
+
+async fn begin(host: &Arc<runtime::Host>, running: &mut Running) -> anyhow::Result<()> {
+    running.tasks = running.additions.serve(host)?;
+    host.begin().await?;
+    subjects::exchange(host.clone(), &mut running.tasks).await;
+    Ok(())
+}
+
+/// A version that `manes deploy` has made active takes the place of the files.
+fn active_manifest(
+    ledger: &Arc<dyn Ledger>,
+    files: Arc<Manifest>,
+) -> anyhow::Result<Arc<Manifest>> {
+    let Some((number, stored)) = opening::deployed(ledger, &files)? else {
+        return Ok(files);
+    };
+    ensure!(
+        files.given.is_empty(),
+        "this ledger runs the deployed version {number}, which would replace your components; add them with `load_component`"
+    );
+    edition::check(&stored)?;
+    subjects::check(&stored)?;
+    Ok(Arc::new(stored))
 }
 
 /// Compiles the components first, so that a mistake in them creates no ledger.
 fn prepare(
     wasm: &WasmEngine,
     manifest: &Manifest,
-    LedgerFolders { ledger, home }: &LedgerFolders,
+    Folders { ledger, home }: &Folders,
 ) -> anyhow::Result<(PreparedManifest, Arc<dyn Ledger>)> {
     let own = ProtectedFolders {
         ledger: Some(ledger.clone()),
@@ -161,8 +209,9 @@ fn prepare(
         packs: manifest.packed,
         ..LedgerOptions::default()
     };
-    Ok((
-        prepared.with_own(own),
-        Arc::new(EmbeddedLedger::open(ledger, home, System::real(), options)?),
-    ))
+    let opened = EmbeddedLedger::open(ledger, home, System::real(), options)?;
+    if let Err(why) = private::restrict(ledger) {
+        tracing::warn!("other users can read {}: {why}", ledger.display());
+    }
+    Ok((prepared.with_own(own), Arc::new(opened)))
 }

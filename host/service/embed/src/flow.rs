@@ -1,7 +1,8 @@
 //! Events, and what becomes of them.
 
 use crate::error::Error;
-use manes_engine::content::event::{EventContent, EventData, THREAD, USER};
+use crate::question::Question;
+use manes_engine::content::event::{self as recorded, EventContent, EventData, THREAD, USER};
 use manes_runtime::host::SubmissionReceipt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -16,6 +17,14 @@ pub struct Event {
 }
 
 impl Event {
+    pub(crate) fn of(event: recorded::Event) -> Self {
+        Self {
+            id: None,
+            topic: event.topic,
+            content: event.content,
+        }
+    }
+
     /// An event with any data, and the MIME type of that data. Agents get UTF-8 as text.
     pub fn new(topic: &str, content_type: &str, data: impl Into<Vec<u8>>) -> Self {
         let data = String::from_utf8(data.into()).map_or_else(
@@ -77,6 +86,12 @@ impl Event {
         &self.topic
     }
 
+    /// Its user.
+    #[must_use]
+    pub fn user(&self) -> Option<&str> {
+        self.content.extensions.get(USER).map(String::as_str)
+    }
+
     /// Its data.
     #[must_use]
     pub fn data(&self) -> &[u8] {
@@ -125,9 +140,12 @@ pub enum Outcome {
         /// The reason, for people.
         reason: String,
     },
-    /// The flow waits for a person or a budget. `manes answer` lists the questions. You can wait for the flow again.
+    /// The flow waits for a person or a budget. You can wait for the flow again.
     #[non_exhaustive]
-    Waiting {},
+    Waiting {
+        /// The questions for [`Host::answer`](crate::Host::answer). There are none if it waits only for a budget.
+        questions: Vec<Question>,
+    },
 }
 
 /// The comparison of a flow's record with another run of its agents.

@@ -1,5 +1,6 @@
 //! The program that a host starts for its helper processes.
 
+use crate::edition;
 use crate::error::Error;
 use manes_system::os;
 use std::path::Path;
@@ -16,10 +17,10 @@ pub struct Helpers(());
 ///
 /// A host marks its helpers with a variable, so your application can give any meaning to its own arguments.
 pub fn main<T: Termination>(application: impl FnOnce(Helpers) -> T) -> ExitCode {
-    let helped = os::is_helper().then(manes_wiring::helpers::run).flatten();
+    let helped = os::is_helper().then(edition::help).flatten();
     helped.unwrap_or_else(|| {
         let exit = application(Helpers(())).report();
-        manes_native::close();
+        edition::end_processes();
         exit
     })
 }

@@ -1,37 +1,37 @@
 //! A running host.
 
+use crate::edition::Additions;
 use crate::error::Error;
 use crate::flow::{Event, Flow, Outcome, Replay};
-use anyhow::{Context as _, anyhow, bail};
-use manes_build::{builder, sources};
+use crate::question::Question;
+use anyhow::{anyhow, bail};
 use manes_engine::content::event as recorded;
 use manes_format::ids::FlowId;
 use manes_ledger::Ledger;
 use manes_runtime::host::clients::{self, random_id};
 use manes_runtime::host::{self as runtime, Submission};
-use manes_runtime::ids;
-use manes_runtime::manifest::Manifest;
-use manes_runtime::opening::with_manifest_line;
-use manes_runtime::query;
+use manes_runtime::manifest::GivenComponents;
 use manes_runtime::replay::{Replayer, replay_attempts};
+use manes_runtime::{ids, query};
 use manes_system::System;
-use manes_wiring::Services;
-use std::path::{Path, PathBuf, absolute};
+use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 use tokio::task::{JoinSet, spawn_blocking};
 
-/// The sender of the application's events in the ledger.
-const SUBMITTER: &str = "client/application";
+/// The author of the application's events and decisions in the ledger.
+pub(crate) const APPLICATION: &str = "client/application";
 
 /// A host in this process. Tasks can share it in an [`Arc`].
 ///
 /// End it with [`Host::stop`]. If you drop it instead, it stops in the background. If the process ends first, the next host continues
 /// as after a crash.
 pub struct Host {
-    host: Arc<runtime::Host>,
-    home: PathBuf,
+    pub(crate) host: Arc<runtime::Host>,
+    pub(crate) home: PathBuf,
+    /// The components that the application has given as bytes.
+    pub(crate) given: Mutex<GivenComponents>,
     runtime: Handle,
     /// `None` after the stop.
     running: Mutex<Option<Running>>,
@@ -40,17 +40,15 @@ pub struct Host {
 /// What ends with a host.
 pub(crate) struct Running {
     pub(crate) tasks: JoinSet<()>,
-    pub(crate) control: PathBuf,
-    pub(crate) services: Services,
+    pub(crate) additions: Additions,
 }
 
 impl Running {
-    async fn stop(mut self, host: Arc<runtime::Host>) -> Result<(), Error> {
-        // This must happen while the ledger is locked. Later the socket may belong to another host.
-        let _missing = std::fs::remove_file(&self.control);
+    pub(crate) async fn stop(mut self, host: Arc<runtime::Host>) -> Result<(), Error> {
+        self.additions.stop_serving();
         self.tasks.shutdown().await;
         let stopped = host.stop().await;
-        self.services.close().await;
+        self.additions.close().await;
         stopped.map_err(Error::of)
     }
 }
@@ -58,58 +56,12 @@ impl Running {
 impl Host {
     pub(crate) fn new(host: Arc<runtime::Host>, home: PathBuf, running: Running) -> Self {
         Self {
+            given: Mutex::new(host.manifest().given.clone()),
             host,
             home,
             runtime: Handle::current(),
             running: Mutex::new(Some(running)),
         }
-    }
-
-    /// Loads the agent or capability `name` as the manifest's file describes it now, and builds it if its sources have changed. It replaces a
-    /// loaded one, whose running attempts keep the old component.
-    ///
-    /// # Errors
-    /// The manifest lacks the name, or the component is invalid or does not fit its users. The host then stays as it was.
-    pub async fn load(&self, name: &str) -> Result<(), Error> {
-        Box::pin(self.deploy(name, None)).await.map_err(Error::of)
-    }
-
-    /// Like [`Host::load`], with the component in another file. The next start uses the manifest's file again.
-    ///
-    /// # Errors
-    /// As for [`Host::load`].
-    pub async fn swap(&self, name: &str, component: impl AsRef<Path>) -> Result<(), Error> {
-        let component = absolute(component).map_err(Error::of)?;
-        Box::pin(self.deploy(name, Some(&component)))
-            .await
-            .map_err(Error::of)
-    }
-
-    async fn deploy(&self, name: &str, component: Option<&Path>) -> anyhow::Result<()> {
-        let manifest = Manifest::read(
-            self.host
-                .manifest()
-                .file
-                .as_deref()
-                .context("the manifest is no file")?,
-        )?;
-        builder::write_own_components(&manifest)?;
-        let mut targets = sources::outdated(&manifest, &self.home);
-        targets.retain(|target| target.name == name && component.is_none());
-        if !targets.is_empty() {
-            builder::build(&manifest, &self.home, targets, |line| {
-                tracing::info!("{line}")
-            })
-            .await?;
-        }
-        self.host
-            .load(&manifest, name, component)
-            .await
-            .map(drop)
-            .map_err(|error| match component {
-                Some(_) => error.into(),
-                None => with_manifest_line(&manifest, error),
-            })
     }
 
     /// Submits an event, and returns when it is durable. Its flow then runs to its end, also across a restart.
@@ -128,7 +80,7 @@ impl Host {
             )));
         }
         let submission = Submission {
-            submitter: SUBMITTER.to_owned(),
+            submitter: APPLICATION.to_owned(),
             id: id.unwrap_or_else(random_id),
             topic,
             content,
@@ -148,12 +100,27 @@ impl Host {
     /// # Errors
     /// The host has stopped.
     pub async fn wait(&self, Flow { receipt, .. }: &Flow) -> Result<Outcome, Error> {
-        tokio::select! {
-            ended = self.host.flow_ended(receipt) => ended.map_err(Error::of)?,
-            Ok(()) = self.host.flow_needs_answer(receipt) => return Ok(Outcome::Waiting {}),
-        }
         let flow = receipt.flow;
-        self.read(move |ledger| outcome(ledger, flow)).await
+        tokio::select! {
+            ended = self.host.flow_ended(receipt) => {
+                ended.map_err(Error::of)?;
+                self.read(move |ledger| outcome(ledger, flow)).await
+            }
+            Ok(()) = self.host.flow_needs_answer(receipt) => self.read(move |ledger| waiting(ledger, flow)).await,
+        }
+    }
+
+    /// Cancels the flow with this id, and returns when that is durable. Its running attempts stop and its questions close, but what it
+    /// has already done stays done.
+    ///
+    /// # Errors
+    /// The flow is unknown, or has ended.
+    pub async fn cancel(&self, flow: &str) -> Result<(), Error> {
+        let id = flow.to_owned();
+        let find =
+            move |ledger: &_| ids::find_flow(ledger, &id).map_err(|error| anyhow!(error.message));
+        let flow = self.read(find).await?;
+        self.host.cancel(flow, APPLICATION).await.map_err(Error::of)
     }
 
     /// Runs the agents of a flow again from the ledger alone, with the components that they had. It calls no capability.
@@ -203,7 +170,7 @@ impl Host {
         }
     }
 
-    async fn read<T: Send + 'static>(
+    pub(crate) async fn read<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Arc<dyn Ledger>) -> anyhow::Result<T> + Send + 'static,
     ) -> Result<T, Error> {
@@ -215,6 +182,12 @@ impl Host {
     }
 }
 
+fn waiting(ledger: &Arc<dyn Ledger>, flow: FlowId) -> anyhow::Result<Outcome> {
+    let (_, letters) = query::dead_letters_of(ledger, flow)?;
+    let questions = letters.into_iter().map(Question::of).collect();
+    Ok(Outcome::Waiting { questions })
+}
+
 fn outcome(ledger: &Arc<dyn Ledger>, flow: FlowId) -> anyhow::Result<Outcome> {
     let record = query::gather(ledger, flow)?;
     let results = record
@@ -223,13 +196,7 @@ fn outcome(ledger: &Arc<dyn Ledger>, flow: FlowId) -> anyhow::Result<Outcome> {
         .filter(|event| record.answers.contains(&event.leaf));
     let results = results
         .filter_map(|entry| recorded::Event::from_record(&entry.envelope, entry.body.as_deref()?));
-    let results = results
-        .map(|event| Event {
-            id: None,
-            topic: event.topic,
-            content: event.content,
-        })
-        .collect();
+    let results = results.map(Event::of).collect();
     Ok(query::end(flow, record, [0, 0])
         .error
         .map_or(Outcome::Done { results }, |reason| Outcome::Failed {

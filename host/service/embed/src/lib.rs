@@ -20,20 +20,46 @@
 //! }
 //! ```
 //!
+//! A [`Component`] brings its bytes and grants from your code, so a host also works [without a manifest](Builder::new).
+//!
+//! # Features
+//!
+//! - `full`, the default, adds models, sources of tools, workflows, builds from source, and the socket for commands such as
+//!   `manes answer`. Without it, a host refuses a manifest that needs one of these.
+//! - `nats` connects the sections of `[nats]` to your subjects and streams.
+//!
 //! What this crate exports stays compatible in later versions. The other `manes-*` crates are internal.
 
 #![warn(missing_docs)]
 
+mod answering;
 mod builder;
 mod capability;
+mod component;
 mod error;
 mod flow;
+mod follower;
+#[cfg(feature = "full")]
+mod full;
 mod helpers;
 mod host;
+mod loading;
+mod question;
+#[cfg(not(feature = "full"))]
+mod small;
+mod subjects;
+
+#[cfg(feature = "full")]
+use full as edition;
+#[cfg(not(feature = "full"))]
+use small as edition;
 
 pub use builder::Builder;
 pub use capability::{Call, Capability};
+pub use component::Component;
 pub use error::Error;
 pub use flow::{Event, Flow, Outcome, Replay};
+pub use follower::{Followed, Follower};
 pub use helpers::{Helpers, main};
 pub use host::Host;
+pub use question::{Answer, Question};
