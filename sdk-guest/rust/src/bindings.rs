@@ -8,6 +8,7 @@
     unreachable_pub,
     clippy::all,
     clippy::restriction,
+    clippy::too_many_lines,
     reason = "generated code"
 )]
 
