@@ -65,7 +65,8 @@ pub(super) async fn add(global: &Global, args: WitAddArgs) -> anyhow::Result<Com
             interface.functions.join(", ")
         );
     }
-    explain(&args.file, &folder, &added, &languages);
+    explain(&folder, &added, &languages);
+    suggest_section(global, &args.file)?;
     let has_long_numbers = written.values().any(|text| {
         text.split(|c: char| !c.is_alphanumeric())
             .any(|word| word == "u64" || word == "s64")
@@ -169,17 +170,8 @@ fn describe(
     })
 }
 
-/// Prints the lines that the user must add to the agent and the manifest.
-fn explain(
-    component: &Path,
-    folder: &Path,
-    added: &[ImportableInterface],
-    languages: &BTreeSet<Language>,
-) {
-    let name = component
-        .file_stem()
-        .map(|stem| stem.to_string_lossy().into_owned())
-        .unwrap_or_default();
+/// Prints the lines that the user must add to the agent and its section.
+fn explain(folder: &Path, added: &[ImportableInterface], languages: &BTreeSet<Language>) {
     let grants: Vec<String> = added
         .iter()
         .map(|interface| format!("{:?}", interface.grant))
@@ -200,8 +192,26 @@ fn explain(
         "add to the agent's section in manes.toml:\n  capabilities = [{}]",
         grants.join(", ")
     );
+}
+
+/// Prints the section that provides the interfaces, unless the file is only WIT or already stands in the manifest.
+fn suggest_section(global: &Global, component: &Path) -> anyhow::Result<()> {
+    let file = component.canonicalize().ok();
+    let is_named = global.manifest.exists() && {
+        let manifest = context::manifest(global)?;
+        let mut all = manifest.components().filter(|files| !files.is_agent);
+        all.any(|files| manifest.resolve(files.component).canonicalize().ok() == file)
+    };
+    if is_named || component.extension().is_some_and(|ending| ending == "wit") {
+        return Ok(());
+    }
+    let name = component
+        .file_stem()
+        .map(|stem| stem.to_string_lossy().into_owned())
+        .unwrap_or_default();
     print_note!(
         "add to manes.toml, if it is missing:\n  [capability.{name}]\n  component = {:?}",
         component.display().to_string()
     );
+    Ok(())
 }
