@@ -74,6 +74,11 @@ build-tests:
 check:
     cargo clippy {{workspace}} --all-targets -- --deny warnings
 
+# Compile `manes-embed` as an application gets it without the default features. The workspace would add features to its libraries.
+check-small:
+    cargo clippy --locked --package manes-embed --no-default-features -- --deny warnings
+    cargo clippy --locked --package manes-embed --no-default-features --features nats -- --deny warnings
+
 # Start a NATS server for shared ledgers on this machine, until Ctrl-C. See docs/cluster.md.
 nats:
     python3 tests/nats/server.py
@@ -98,8 +103,16 @@ dist *ARGS:
 test-packages *ARGS:
     python3 tests/packages/run.py "$@"
 
+# Follow the tutorial outside the checkout, with the wheel from `dist` and with `cargo install --git`.
+test-installed: build-tests setup-languages
+    rm -rf target/installed
+    python3 -m venv target/installed/wheel
+    target/installed/wheel/bin/pip install --quiet --no-index --find-links target/packages manes-cli
+    cargo install --git "file://$PWD" --rev "$(git rev-parse HEAD)" --locked --root target/installed/cargo --target-dir target/install manes manes-verify
+    for way in wheel cargo; do MANES_TEST_STRICT=1 MANES_TEST_INSTALLED="$PWD/target/installed/$way/bin" python3 tests/run.py the_tutorial_does_what_it_says; done
+
 # Build and test the packages of a release, unless a part of the rotation has not passed on this code.
-release: && dist test-packages
+release: && dist test-packages test-installed
     @python3 -B .ci/rotation.py --status || { echo "a release needs every part to have passed; run \`./justw rotation\`" >&2; exit 1; }
 
 # Add the WebAssembly target to the Rust installation, if it is missing.
@@ -260,7 +273,7 @@ setup-lint:
     npm install --silent --no-save --prefix target/lint oxlint@1.99.0 typescript@7.1.2 @types/node@20.19.43
 
 # Check the formatting and run all lints. This needs Node.js and shellcheck.
-lint: check lint-new
+lint: check check-small lint-new
     cargo fmt --all --check
     cd guests && cargo fmt --all --check && cargo clippy {{workspace}} --all-targets -- --deny warnings
     cd fuzz && cargo fmt --all --check && cargo clippy {{workspace}} --no-default-features --target-dir ../target/fuzz -- --deny warnings

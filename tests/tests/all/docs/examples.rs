@@ -167,7 +167,8 @@ fn prepare_folder(desk: &Desk, work: &Path) -> (String, String) {
 }
 
 /// Pages whose commands run in order, in [`super::tutorial`].
-const PAGES_RUN_IN_ORDER: [&str; 22] = [
+const PAGES_RUN_IN_ORDER: [&str; 23] = [
+    "docs/tutorial.md",
     "docs/witnesses.md",
     "docs/models.md",
     "docs/tools.md",

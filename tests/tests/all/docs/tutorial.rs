@@ -6,6 +6,7 @@ use crate::cli::cmd::{Cmd, binary};
 use crate::cli::desk::{Desk, component, copy, repository};
 use crate::languages::tools;
 use manes_tests::docs::{CodeBlock, blocks};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 /// A command of a block, and the output that the page shows below it.
@@ -47,7 +48,12 @@ impl Reader {
         let bin = desk.folder().join("bin");
         std::fs::create_dir_all(&bin).expect("a folder");
         for name in ["manes", "manes-verify"] {
-            std::fs::copy(binary(name), bin.join(name)).expect("a copy");
+            // `./justw test-installed` names the folder of an installation.
+            match std::env::var_os("MANES_TEST_INSTALLED") {
+                Some(installed) => symlink(Path::new(&installed).join(name), bin.join(name)),
+                None => std::fs::copy(binary(name), bin.join(name)).map(drop),
+            }
+            .expect("a program");
         }
         let folder = desk.folder().join("work");
         std::fs::create_dir_all(&folder).expect("a folder");
@@ -230,6 +236,11 @@ fn run_page_on(page: &'static str, desk: &Desk) {
 
 #[test]
 fn the_tutorial_does_what_it_says() {
+    run_page_with_languages("docs/tutorial.md", &Desk::new(""));
+}
+
+#[test]
+fn the_assistant_does_what_its_page_says() {
     run_page_with_languages("docs/assistant.md", &Desk::new(""));
 }
 
