@@ -1,4 +1,4 @@
-"""Measures the start of snippets. docs/code.md has the results.
+"""Measures the start of snippets.
 
     bench.py MANES       needs `manes setup python javascript`
 

@@ -170,7 +170,7 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("items" = schema::name()), extend("examples" = [["github"]]))]
     pub secrets: Vec<String>,
-    /// The most that the agent may use, as [budgets](models.md#budgets).
+    /// The most that the agent may use, as [budgets](rules.md#budgets).
     #[serde(default)]
     #[schemars(extend("examples" = [["$0.50 per flow", "3 calls of bank/pay per flow"]]))]
     pub budget: Vec<Budget>,

@@ -38,7 +38,7 @@ pub struct WorkflowSection {
     #[serde(default)]
     #[schemars(extend("examples" = ["writer"]))]
     pub answer: Option<String>,
-    /// The most that the workflow itself may use for tools and events, as [budgets](models.md#budgets). It does not
+    /// The most that the workflow itself may use for tools and events, as [budgets](rules.md#budgets). It does not
     /// count for the agents of the steps. A budget at the top of the manifest does.
     #[serde(default)]
     #[schemars(extend("examples" = [["1000 events per flow", "3 calls of bank/pay per flow"]]))]

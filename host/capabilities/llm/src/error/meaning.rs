@@ -1,4 +1,4 @@
-//! What the codes of all providers' errors mean. `docs/reference/providers.md` shows users what follows from each meaning.
+//! What the codes of all providers' errors mean. `docs/reference/models.md` shows users what follows from each meaning.
 
 /// The meaning of an error, whichever provider reports it, and whether it arrives as a status or inside a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
