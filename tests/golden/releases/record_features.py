@@ -18,11 +18,13 @@ import socket
 import subprocess
 import sys
 import tempfile
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from record_waiting import FAR_FUTURE, HERE, host, nats_server, until
 
@@ -156,6 +158,50 @@ concurrency = 8
 {MODEL}""",
     "model.toml": '[[reply]]\ntext = "Noted."\n',
 }
+AUDITED = {
+    "manes.toml": f"""\
+[role.clerk]
+prompt = "You are a clerk."
+tools  = ["shop/refund", "shop/close ask"]
+budget = ["20 amount of shop/refund per flow"]
+
+[capability.shop]
+component   = "shop.wasm"
+directories = [{{ host = "/proc/self/cwd/shop", guest = "/shop", access = "read-write" }}]
+
+[agent.site]
+component = "site.wasm"
+subscribe = ["site"]
+serve     = true
+stream    = true
+
+{MODEL}""",
+    "model.toml": """\
+reply = [
+  { when = "Refund", calls = [{ name = "shop/refund", arguments = { order = "A1", amount = 12 } }] },
+  { after = "shop/refund", calls = [{ name = "shop/close", arguments = { order = "A1" } }] },
+  { after = "shop/close", calls = [{ name = "shop/refund", arguments = { order = "A2", amount = 9 } }] },
+  { when = "*", text = "Noted." },
+]
+""",
+}
+#: These sections name servers that exist only during the recording.
+CONNECTIONS = """
+[witness.notary]
+url = "{url}"
+key = "{key}"
+
+[nats]
+url = "{nats}"
+
+[nats.in.questions]
+subject = "questions"
+topic   = "clerk"
+user    = "X-User"
+
+[nats.out.answers]
+topic = "clerk.done"
+"""
 
 
 @dataclass
@@ -276,7 +322,48 @@ def partitions(recording: Recording) -> None:
         shutil.rmtree(f"home/{folder}")
 
 
-KINDS = {kind.__name__: kind for kind in [chats, prepared, cells, partitions]}
+@contextmanager
+def witness() -> Iterator[dict[str, str]]:
+    """Runs a witness, and returns its `url` and its `key`."""
+    script = HERE.parents[1] / "verifier/mock_witness.py"
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        subprocess.Popen([sys.executable, "-B", script, folder, "notary.example"], stdout=subprocess.PIPE) as process,
+    ):
+        try:
+            assert process.stdout is not None
+            yield json.loads(process.stdout.readline())
+        finally:
+            process.terminate()
+
+
+def audited(recording: Recording) -> None:
+    """Cosignatures with a receipt and a flow file, a sum in a budget, a streamed response, and subjects on NATS."""
+    write(AUDITED)
+    Path("shop").mkdir()
+    for name in ["shop.wasm", "site.wasm"]:
+        shutil.copyfile(recording.components / name, name)
+    with witness() as notary, tempfile.TemporaryDirectory() as store, nats_server(Path(store)) as ledger:
+        server = urlsplit(ledger)
+        connections = CONNECTIONS.format(nats=f"nats://{server.netloc}", **notary)
+        write({"manes.toml": AUDITED["manes.toml"] + connections, "witness.key": notary["key"]})
+        with host(recording.program, FAR_FUTURE) as control:
+            recording.run("noted", "clerk Hello")
+            recording.post("streamed", control, "/v1/http/site/echo", "a kettle", 201)
+            recording.run("summed", "clerk Refund", code=6)
+            with socket.create_connection((server.hostname, server.port or 0)) as client:
+                client.recv(4096)
+                # The message names no user.
+                client.sendall(b"CONNECT {}\r\nPUB questions 8\r\nNobody's\r\n")
+                until(lambda: recording.manes("dead"))
+    write({"manes.toml": AUDITED["manes.toml"]})
+    flow = recording.flows["noted"]
+    first = recording.manes(f"flow {flow}")["events"][0]["record"]
+    for file, command in {"flow.manes": ["export", flow], "receipt.json": ["receipt", str(first)]}.items():
+        Path(file).write_bytes(subprocess.check_output([recording.program, *command]))
+
+
+KINDS = {kind.__name__: kind for kind in [chats, prepared, cells, partitions, audited]}
 
 
 def main() -> None:
@@ -288,7 +375,9 @@ def main() -> None:
             os.environ.update(MANES_HOME=f"{folder}/home", MANES_LEDGER="ledger", CURRENCY="crowns")
             Path("home").mkdir(0o700)
             for shared in ["tools", "cache"]:
-                Path("home", shared).symlink_to(HERE.parents[2] / "target/languages" / shared)
+                target = HERE.parents[2] / "target/languages" / shared
+                target.mkdir(0o700, exist_ok=True)
+                Path("home", shared).symlink_to(target)
             recording = Recording(program, components)
             KINDS[kind](recording)
             Path("flows.json").write_text(json.dumps(recording.flows, indent=2) + "\n")

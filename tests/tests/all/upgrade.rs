@@ -207,6 +207,11 @@ fn a_ledger_of_0_5_continues_with_its_users() {
     continues("0.5.0", has_its_users);
 }
 
+#[test]
+fn a_ledger_of_0_6_continues_with_its_users() {
+    continues("0.6.0", has_its_users);
+}
+
 fn answers_as_in(version: &str) {
     Cmd::program("python3")
         .arg(golden("behaviour.py"))
@@ -229,6 +234,11 @@ fn commands_and_routes_answer_as_in_0_4() {
 #[test]
 fn commands_and_routes_answer_as_in_0_5() {
     answers_as_in("0.5.0");
+}
+
+#[test]
+fn commands_and_routes_answer_as_in_0_6() {
+    answers_as_in("0.6.0");
 }
 
 #[test]

@@ -16,6 +16,11 @@ fn versions_threads_and_used_values_of_0_5_continue() {
     continues("0.5.0-deployed");
 }
 
+#[test]
+fn versions_threads_and_used_values_of_0_6_continue() {
+    continues("0.6.0-deployed");
+}
+
 fn continues(name: &str) {
     for keeps_derived_files in [true, false] {
         let release = Release::copy(name);
@@ -56,7 +61,7 @@ fn continues(name: &str) {
 
 #[test]
 fn a_retried_flow_that_a_release_has_exported_verifies_and_replays() {
-    for release in ["0.4.0-deployed", "0.5.0-deployed"].map(Release::copy) {
+    for release in ["0.4.0-deployed", "0.5.0-deployed", "0.6.0-deployed"].map(Release::copy) {
         let file = release.desk.folder().join("flow.manes");
         Cmd::program(binary("manes-verify")).arg(&file).ok();
         Cmd::bare(&release.desk).arg("replay").arg(&file).ok();

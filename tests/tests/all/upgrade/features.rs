@@ -1,9 +1,9 @@
-//! What single features have stored: edited chats, a prepared top level, a native program, a workspace, and partitions.
+//! What single features have stored: edited chats, a prepared top level, a native program, a workspace, partitions, and cosignatures.
 //!
 //! `tests/golden/releases/record_features.py` describes the projects.
 
 use super::{Release, create_environment};
-use crate::cli::cmd::Cmd;
+use crate::cli::cmd::{Cmd, binary};
 use crate::cli::desk::Up;
 use crate::cli::system::with_bubblewrap;
 use std::fs;
@@ -38,7 +38,16 @@ fn assert_has(text: impl ToString, part: &str) {
 
 #[test]
 fn edited_chats_a_form_and_served_requests_of_0_5_continue() {
-    let release = Release::copy("0.5.0-chats");
+    chats_continue("0.5.0-chats");
+}
+
+#[test]
+fn edited_chats_a_form_and_served_requests_of_0_6_continue() {
+    chats_continue("0.6.0-chats");
+}
+
+fn chats_continue(name: &str) {
+    let release = Release::copy(name);
     let checkpoint = release.checkpoint();
     let up = release.desk.up();
     release.manes(&["resume", "clerk"]).ok();
@@ -71,7 +80,16 @@ fn edited_chats_a_form_and_served_requests_of_0_5_continue() {
 
 #[test]
 fn a_prepared_program_of_0_5_continues_with_its_recorded_variables() {
-    let release = Release::copy("0.5.0-prepared");
+    prepared_program_continues("0.5.0-prepared");
+}
+
+#[test]
+fn a_prepared_program_of_0_6_continues_with_its_recorded_variables() {
+    prepared_program_continues("0.6.0-prepared");
+}
+
+fn prepared_program_continues(name: &str) {
+    let release = Release::copy(name);
     let checkpoint = release.checkpoint();
     let deployments = release.manes(&["log", "--kind", "deployment", "--bodies", "--json"]);
     assert_has(deployments.ok().stdout, r#""prepares":true"#);
@@ -83,7 +101,16 @@ fn a_prepared_program_of_0_5_continues_with_its_recorded_variables() {
 
 #[test]
 fn a_native_program_and_a_workspace_of_0_5_continue() {
-    let release = Release::copy("0.5.0-cells");
+    cells_continue("0.5.0-cells");
+}
+
+#[test]
+fn a_native_program_and_a_workspace_of_0_6_continue() {
+    cells_continue("0.6.0-cells");
+}
+
+fn cells_continue(name: &str) {
+    let release = Release::copy(name);
     let checkpoint = release.checkpoint();
     for flow in ["paid", "ada"] {
         release.finish(flow);
@@ -110,7 +137,16 @@ fn a_native_program_and_a_workspace_of_0_5_continue() {
 
 #[test]
 fn partitions_of_0_5_continue_from_the_server_alone() {
-    let mut release = Release::copy("0.5.0-partitions");
+    partitions_continue("0.5.0-partitions");
+}
+
+#[test]
+fn partitions_of_0_6_continue_from_the_server_alone() {
+    partitions_continue("0.6.0-partitions");
+}
+
+fn partitions_continue(name: &str) {
+    let mut release = Release::copy(name);
     let hosts = ["0", "1"].map(|number| Up::ready(release.manes(&["up", "--partition", number])));
     // Eve belongs to partition 0. The records of Ada are in the compressed archive of partition 1.
     for user in ["eve", "ada"] {
@@ -128,4 +164,36 @@ fn partitions_of_0_5_continue_from_the_server_alone() {
         release.ledger.set_file_name(copy);
         release.verify(&release.checkpoint());
     }
+}
+
+#[test]
+fn cosignatures_sums_and_kept_messages_of_0_6_continue() {
+    let release = Release::copy("0.6.0-audited");
+    let checkpoint = release.checkpoint();
+    let folder = release.desk.folder();
+    let read = |name| fs::read_to_string(folder.join(name)).expect("a file");
+    let receipt: serde_json::Value = serde_json::from_str(&read("receipt.json")).expect("JSON");
+    assert_eq!(receipt["format"], "manes-receipt/2");
+    assert_has(read("flow.manes"), "manes-flow/3");
+    for file in [
+        &["ledger"][..],
+        &["flow.manes"],
+        &["receipt", "receipt.json"],
+    ] {
+        let verifier = Cmd::program(binary("manes-verify"))
+            .inside(folder)
+            .args(["--ledger-id", receipt["ledger"].as_str().expect("an id")])
+            .args(["--witness", &read("witness.key")]);
+        assert_has(verifier.args(file).ok().stdout, "cosigned");
+    }
+    release.manes(&["replay", "flow.manes"]).inside(folder).ok();
+
+    let up = release.desk.up();
+    release.finish("streamed");
+    assert_has(release.manes(&["dead"]).json(), "X-User");
+    // The first refund has used 12 of 20, so the budget refuses the second one.
+    release.approve().refuses(6, &["12 used, and this needs 9"]);
+    assert_eq!(release.bookings(), ["refund A1", "close A1"]);
+    assert_eq!(up.terminate().code, Some(0));
+    release.verify(&checkpoint);
 }

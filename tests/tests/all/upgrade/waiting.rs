@@ -182,3 +182,11 @@ fn waiting_work_of_0_5_continues_in_a_folder_and_on_a_server() {
         continues(&release, &release.checkpoint(), ANY_ENGINE);
     }
 }
+
+#[test]
+fn waiting_work_of_0_6_continues_in_a_folder_and_on_a_server() {
+    for name in ["0.6.0-waiting", "0.6.0-shared"] {
+        let release = Release::copy(name);
+        continues(&release, &release.checkpoint(), ANY_ENGINE);
+    }
+}
