@@ -181,6 +181,22 @@ pub(crate) fn messages_are_events_and_requests_are_tasks() {
 }
 
 #[test]
+fn the_conditions_of_each_pattern_that_covers_a_reply_apply_to_it() {
+    for pattern in ["m.done", "m.*", ">"] {
+        let desk = Desk::new(&section(
+            "m",
+            &format!("publish = ['{pattern} if N <= 100']"),
+        ));
+        assert_eq!(reply(&desk, "m", r#"{"n":5}"#), r#"{"N":5}"#);
+        send(&desk, "m", r#"{"n":500}"#).refuses(3, &["N <= 100"]);
+        let suggested = manes(&desk, "grants suggest").ok().stdout;
+        assert!(suggested.contains("messaging = true"), "{suggested}");
+        desk.write_manifest(&suggested);
+        send(&desk, "m", r#"{"n":500}"#).refuses(3, &["N <= 100"]);
+    }
+}
+
+#[test]
 fn a_bucket_is_shared_only_by_those_that_list_it() {
     let shares = "buckets = ['team']";
     let desk = Desk::new(&[section("a", shares), section("b", shares), section("c", "")].concat());

@@ -95,7 +95,7 @@ impl AgentSection {
 
     fn add_messaging(&mut self, name: &str) -> Result<(), Invalid> {
         if (self.capabilities.iter()).any(|grant| grant.matches(messaging::CONSUMER)) {
-            let why = "with `messaging`, the host provides wasmcloud:messaging itself; remove this line, or that interface from the capabilities";
+            let why = "with `messaging`, the host provides wasmcloud:messaging itself; remove that interface from the capabilities, and limit the messages in `publish`";
             return Err(Invalid::key("messaging", why));
         }
         Arc::make_mut(&mut self.config).insert(messaging::SETTING.to_owned(), "true".to_owned());
@@ -110,7 +110,10 @@ impl AgentSection {
             );
             return Err(Invalid::key("subscribe", why));
         }
-        self.grant_topic(&reply);
+        // A further grant would cancel the conditions of a written one.
+        if !self.publish.iter().any(|own| own.matches(&topic)) {
+            self.grant_topic(&reply);
+        }
         Ok(())
     }
 }

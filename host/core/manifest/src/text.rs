@@ -2,7 +2,7 @@
 
 use super::{ComponentFiles, built_component};
 use crate::program::setting::{PROGRAM_SETTING, ProgramSetting};
-use manes_engine::content::own;
+use manes_engine::content::{messaging, own};
 use manes_engine::deploy::{DESCRIPTIONS_SETTING, DeploymentBody, READS_SETTING};
 use manes_format::next_step::ATTEMPTS_RETRY;
 use manes_policy::grants::{FlowRules, Grants};
@@ -59,6 +59,8 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
             .and_then(|json| serde_json::from_str::<Json>(&json).ok());
         text.extend(value.map(|value| line(key, &value)));
     }
+    let has_messaging = config.remove(messaging::SETTING).is_some();
+    text += &unless(!has_messaging, "messaging", &true);
     let mut typed = None;
     if let Some(function) = files.function {
         text += &line("function", &function);

@@ -129,6 +129,7 @@ impl Manifest {
     pub(crate) fn idle_lines(&self, catalog: &Catalog) -> Vec<Placed<'_>> {
         let mut found = self.idle_topics();
         found.extend(self.idle_tool_names(catalog));
+        found.extend(self.conditions_beside_results());
         for (topic, rules) in &self.flow {
             let agents = self.agent.values().map(|agent| self.agent_grants(agent));
             found.push(("flow", topic.as_str(), rules.ungranted(agents, catalog)));
@@ -139,6 +140,30 @@ impl Manifest {
                 let correction = "check its day and its month";
                 let never = problem(ProblemKind::Void, line, fault, correction);
                 found.push(("schedule", name, vec![never]));
+            }
+        }
+        found
+    }
+
+    /// `function` and `serve` add a grant for their results, to which the conditions of a wider pattern do not apply.
+    fn conditions_beside_results(&self) -> Vec<Placed<'_>> {
+        let mut found = Vec::new();
+        for (name, agent) in &self.agent {
+            let conditional = || agent.publish.iter().filter(|grant| grant.has_conditions());
+            let results = agent.subscribe.iter().map(|topic| format!("{topic}.done"));
+            let results = results.filter_map(|topic| topic.parse::<Pattern>().ok());
+            for result in results.filter(|_| agent.serve || agent.function.is_some()) {
+                let wider = conditional().find(|grant| grant.topic().overlaps(&result));
+                let is_limited = conditional().any(|grant| *grant.topic() == result);
+                if let Some(wider) = wider.filter(|_| !is_limited) {
+                    let fault = format!("does not limit the agent's results on {result}");
+                    let correction = format!(
+                        "repeat the conditions in a line for {result}, or name only the other topics"
+                    );
+                    let problem =
+                        problem(ProblemKind::Doubtful, ("publish", wider), fault, correction);
+                    found.push(("agent", name.as_str(), vec![problem]));
+                }
             }
         }
         found

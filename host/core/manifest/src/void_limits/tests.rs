@@ -367,3 +367,25 @@ fn only_a_certainly_void_line_is_refused() {
         );
     }
 }
+
+#[test]
+fn a_condition_that_misses_the_results_of_a_server_or_a_function_is_reported() {
+    for kind in [
+        "component = 'a.wasm'\nserve = true",
+        "source = 'a.py'\nfunction = 'f'",
+    ] {
+        for (grants, count) in [
+            ("'a.* if n < 9'", 1),
+            ("'a.* if n < 9', 'a.done if n < 9'", 0),
+            ("'a.*', 'b if n < 9'", 0),
+        ] {
+            let text = format!("[agent.a]\n{kind}\nsubscribe = ['a']\npublish = [{grants}]");
+            let manifest = Manifest::parse(&text, Path::new("/")).unwrap();
+            let problems = manifest.rule_problems(&Catalog::new());
+            let named = problems
+                .iter()
+                .filter(|one| one.to_string().contains("results on a.done"));
+            assert_eq!(named.count(), count, "{text}: {problems:?}");
+        }
+    }
+}

@@ -34,6 +34,12 @@ impl PublishGrant {
         &self.topic
     }
 
+    /// Whether it allows only some events of its topics.
+    #[must_use]
+    pub const fn has_conditions(&self) -> bool {
+        !self.conditions.is_empty()
+    }
+
     /// Whether the grant is about this topic.
     #[must_use]
     pub fn matches(&self, topic: &Topic) -> bool {

@@ -53,7 +53,7 @@ pub(super) enum Demand {
 pub enum RestrictionError {
     /// It names no calls.
     #[error(
-        "a restriction begins with SERVER/TOOL, METHOD host/path or the interface of a capability component; the name of a server cannot contain `*`"
+        "a restriction begins with SERVER/TOOL, METHOD host/path or the interface of a capability component; the name of a server cannot contain `*`, and the limits of events stand in `publish`"
     )]
     Target,
     /// It makes no demand.
@@ -325,7 +325,11 @@ impl FromStr for Restriction {
     type Err = RestrictionError;
 
     fn from_str(text: &str) -> Result<Self, RestrictionError> {
-        let (target, rest) = target(text)?;
+        let (target, rest) = target(text).map_err(|error| match text.starts_with("publish ") {
+            // The error would be about a request with the method PUBLISH.
+            true => RestrictionError::Target,
+            false => error,
+        })?;
         if (rest.contains("!=") || rest.contains(" not ")) && !rest.contains(['"', '\'']) {
             return Err(RestrictionError::Not);
         }

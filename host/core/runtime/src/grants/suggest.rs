@@ -5,6 +5,7 @@ use crate::manifest::{ComponentFiles, Manifest, text};
 use crate::query;
 use manes_api::SuggestedGrants;
 use manes_engine::content::http::WASI_SETTING;
+use manes_engine::content::messaging;
 use manes_engine::content::own;
 use manes_engine::content::snippet;
 use manes_engine::deploy::{AGENT, DeploymentBody, SECTION_SETTING};
@@ -407,6 +408,16 @@ fn section(body: &DeploymentBody, mut grants: Grants, manifest: Option<&Manifest
             .filter(|rule| is_own(rule))
             .cloned(),
     );
+    // Without a grant of its own, `messaging` would allow every reply.
+    if body.config.contains_key(messaging::SETTING)
+        && let Ok(reply) = messaging::reply_topic(name).parse()
+        && !grants.publish.iter().any(|grant| grant.matches(&reply))
+    {
+        let written = body.grants.publish.iter();
+        grants
+            .publish
+            .extend(written.filter(|grant| grant.matches(&reply)).cloned());
+    }
     let capability = manifest.and_then(|manifest| manifest.capability.get(name));
     let files =
         manifest.and_then(|manifest| manifest.components().find(|files| files.name == name));

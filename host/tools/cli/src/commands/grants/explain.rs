@@ -229,7 +229,9 @@ fn decide(
                 }
             }
         }
-        [method, url, body @ ..] if body.is_empty() || url.contains("://") => {
+        [method, url, body @ ..]
+            if !method.contains('.') && (body.is_empty() || url.contains("://")) =>
+        {
             let given = rest
                 .trim_start()
                 .strip_prefix(url)
