@@ -1,5 +1,6 @@
 //! Text output: colours only on a terminal, escaped guest text, short ids.
 
+mod random;
 mod requests;
 pub(crate) mod tools;
 pub(crate) mod workspace;
@@ -328,10 +329,11 @@ fn branch(
         let missing = activation.calls.iter().find_map(tools::missing);
         out.extend(missing.map(|warning| format!("{below}  {}", style.bad(&plain(warning)))));
         if calls != Calls::Few {
-            let folded = match calls {
-                Calls::Folded => requests::fold(&activation.calls, style),
-                _ => requests::Folded::new(),
-            };
+            let mut folded = requests::Folded::new();
+            if calls == Calls::Folded {
+                folded = requests::fold(&activation.calls, style);
+                random::fold(&activation.calls, style, &mut folded);
+            }
             // The calls of a capability are recorded before the agent's call that they served. Here
             // they are shown below it.
             let mut calls: Vec<&CallView> = activation.calls.iter().collect();
@@ -370,6 +372,17 @@ fn branch(
             .iter()
             .filter(|e| e.emitted_by == Some(activation.activation))
         {
+            if let Some(data) = event
+                .data
+                .as_deref()
+                .filter(|_| calls != Calls::Few && !event.result)
+            {
+                out.push(format!(
+                    "{below}  {}  {}",
+                    style.name(&event.topic),
+                    excerpt(data)
+                ));
+            }
             if let Some(why) = &event.unrouted {
                 out.push(format!(
                     "{below}└ {} {}",

@@ -73,6 +73,7 @@ async fn replay_from(
         let manifest = context::manifest(global)?;
         let agents: Vec<&str> = attempts.iter().map(|attempt| attempt.agent()).collect();
         build::refresh_agents(&manifest, &agents).await?;
+        capability::name_untried(&manifest, &attempts, &args.id);
         replayer = replayer.with_current(manifest);
     }
     // The current files of a native program matter only if it runs.

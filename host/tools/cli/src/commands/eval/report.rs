@@ -135,6 +135,17 @@ impl Report {
             render::plain(&self.view.about)
         );
         self.counts.print();
+        for code in &self.view.untried {
+            print_line!(
+                "{} {code} has changed, and its calls got their recorded results",
+                Style::stdout().bad("not tried:")
+            );
+        }
+        if !self.view.untried.is_empty() {
+            print_line!(
+                "  to try a capability, run `manes replay FLOW --capability NAME --current`"
+            );
+        }
         self.list_with_details("actions", |turn| {
             turn.actions
                 .iter()
@@ -199,12 +210,6 @@ impl Report {
                     .into_iter()
                     .collect()
             });
-        }
-        for code in &self.view.untried {
-            print_line!(
-                "{} {code} has changed, and its calls got their recorded results",
-                Style::stdout().bad("not tried:")
-            );
         }
         print_line!(
             "this run sent {} to models, for {}",

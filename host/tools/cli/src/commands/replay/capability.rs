@@ -2,14 +2,35 @@
 
 use crate::args::{Global, ReplayArgs};
 use crate::exit::usage;
+use crate::output::print_note;
 use crate::{build, context};
 use anyhow::Context as _;
 use manes_api::{ReplayReply, SkippedAttempt};
 use manes_engine::provider::is_capability;
+use manes_engine::providers::served_instances;
 use manes_ledger::records::Records;
 use manes_runtime::attempt_record::AttemptRecord;
+use manes_runtime::manifest::Manifest;
 use manes_runtime::replay::Replayer;
 use manes_system::System;
+
+/// Says which capabilities a replay of the agents leaves out. Otherwise an edit there would seem to change nothing.
+pub(super) fn name_untried(manifest: &Manifest, attempts: &[&AttemptRecord], id: &str) {
+    for name in manifest
+        .capability
+        .keys()
+        .filter(|name| is_capability(name))
+    {
+        let has_served = |attempt: &&AttemptRecord| {
+            served_instances(&attempt.calls, name).is_ok_and(|instances| !instances.is_empty())
+        };
+        if attempts.iter().any(has_served) {
+            print_note!(
+                "the record answers for {name}; to try its code, run `manes replay {id} --capability {name} --current`"
+            );
+        }
+    }
+}
 
 pub(super) async fn replay(
     global: &Global,
