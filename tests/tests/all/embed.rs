@@ -181,6 +181,7 @@ async fn the_subjects_of_the_manifest_reach_an_embedded_host() -> Result<(), Err
     let sections = "[nats.in.orders]\nsubject = 'shop.orders'\ntopic = 'order.placed'\n\
                     [nats.out.prices]\ntopic = 'order.priced'\nsubject = 'shop.prices'";
     let url = server.ledger("", "");
+    let manifest = manifest.replace("results = ['order.priced']", "");
     desk.write_manifest(&format!("{manifest}[nats]\nurl = '{url}'\n{sections}"));
     let prices = Capability::new("prices", WIT).read("prices.price", |_, _: (String,)| async {
         Ok::<_, String>(400)
@@ -191,6 +192,14 @@ async fn the_subjects_of_the_manifest_reach_an_embedded_host() -> Result<(), Err
     let host = start(&desk, prices).await?;
     client.publish("shop.orders", "\"tea\"");
     assert_eq!(client.message().payload, b"200");
+    let refusal = host.unload("cashier").await.unwrap_err().to_string();
+    assert!(refusal.contains("[nats.in.orders]"), "{refusal}");
+    // The price is no result, and has still reached its receiver.
+    let outcome = host.wait(&host.submit(order("tea")).await?).await?;
+    assert!(
+        matches!(&outcome, Outcome::Done { results, .. } if results.is_empty()),
+        "{outcome:?}"
+    );
     host.stop().await
 }
 

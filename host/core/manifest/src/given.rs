@@ -1,5 +1,6 @@
 //! Components that an application gives its host as bytes. They are further sections of the manifest, and pass the same checks.
 
+use crate::read::folder_of;
 use crate::{Manifest, ManifestError, remove_repeated};
 use manes_policy::topic::Pattern;
 use std::collections::BTreeMap;
@@ -44,12 +45,13 @@ impl GivenComponent {
 }
 
 impl Manifest {
-    /// Like [`Manifest::read`], with further components. Without a file, the manifest belongs to the current folder.
+    /// Like [`Manifest::read`], with further components. Without a file, the manifest belongs to `folder`.
     ///
     /// # Errors
     /// As for [`Manifest::read`], or the file has a section with the name of a component.
     pub fn read_with_given(
         file: Option<&Path>,
+        folder: &Path,
         given: &GivenComponents,
     ) -> Result<Self, ManifestError> {
         let path = file.unwrap_or(Path::new("the components"));
@@ -69,7 +71,8 @@ impl Manifest {
             }
             text = format!("{text}\n{}", component.section(name).map_err(invalid)?);
         }
-        let mut manifest = Self::from_text(&text, path)?.with_downloaded(path)?;
+        let mut manifest =
+            Self::from_text(&text, path, file.map_or(folder, folder_of))?.with_downloaded(path)?;
         manifest.file = manifest.file.filter(|_| file.is_some());
         for name in given.keys() {
             manifest.adopt_given(given, name);
@@ -78,7 +81,6 @@ impl Manifest {
     }
 
     pub(super) fn adopt_given(&mut self, given: &GivenComponents, name: &str) {
-        self.given.remove(name);
         if let Some(component) = given.get(name) {
             self.results.extend_from_slice(&component.results);
             remove_repeated(&mut self.results);

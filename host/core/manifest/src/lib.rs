@@ -295,6 +295,11 @@ impl Manifest {
     pub fn adopt(&mut self, other: &Self, name: &str) {
         self.agent.remove(name);
         self.capability.remove(name);
+        if let Some(earlier) = self.given.remove(name) {
+            let is_gone =
+                |topic: &Pattern| earlier.results.contains(topic) && !other.results.contains(topic);
+            self.results.retain(|topic| !is_gone(topic));
+        }
         self.adopt_given(&other.given, name);
         if let Some(mut section) = other.agent_of(name) {
             // The agent keeps those restrictions for all agents that only the other manifest contains.

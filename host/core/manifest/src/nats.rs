@@ -276,6 +276,30 @@ impl Manifest {
         subscriptions.any(|pattern| pattern.overlaps(topics))
     }
 
+    /// An `in` section with messages that only the agent `name` gets, among those that are loaded.
+    pub fn input_only_for(&self, name: &str, is_loaded: impl Fn(&str) -> bool) -> Option<&str> {
+        let others = self
+            .agent
+            .iter()
+            .filter(|(other, _)| *other != name && is_loaded(other));
+        let others = others.flat_map(|(_, agent)| &agent.subscribe);
+        let own = &self.agent.get(name)?.subscribe;
+        let (section, _) = self.nats.inputs.iter().find(|(_, input)| {
+            let topic = input
+                .topic
+                .as_ref()
+                .and_then(|topic| topic.as_str().parse().ok());
+            let topics = topic.as_ref().or(input.subject.as_ref());
+            let gets = |pattern: &&Pattern| topics.is_none_or(|topics| pattern.overlaps(topics));
+            let is_shared = |own: &Pattern| {
+                (others.clone())
+                    .any(|other| other.covers(own) || topics.is_some_and(|all| other.covers(all)))
+            };
+            !own.iter().filter(gets).all(is_shared)
+        })?;
+        Some(section)
+    }
+
     fn check_input(&self, input: &NatsInput) -> Result<(), Fault> {
         let (stream, subject) = (input.stream.as_deref(), input.subject.as_ref());
         // A stream has only its own subjects.
@@ -339,6 +363,34 @@ impl Manifest {
                 ),
             )),
             None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Manifest;
+    use std::path::Path;
+
+    #[test]
+    fn an_input_needs_an_agent_unless_another_one_gets_all_its_messages() {
+        for (own, other, is_needed) in [
+            ("order.>", "order.eu", true),
+            ("order.eu", "order.us", true),
+            ("order.eu", "order.>", false),
+            (">", "order.>", false),
+            ("mail", "order.eu", false),
+        ] {
+            let text = format!(
+                "[nats]\nurl = 'nats://127.0.0.1:1'\n[nats.in.orders]\nsubject = 'order.>'\n\
+                 [agent.a]\ncomponent = 'a.wasm'\nsubscribe = ['{own}']\n\
+                 [agent.b]\ncomponent = 'b.wasm'\nsubscribe = ['{other}']"
+            );
+            let manifest = Manifest::parse(&text, Path::new("/")).unwrap();
+            let section = manifest.input_only_for("a", |_| true);
+            assert_eq!(section, is_needed.then_some("orders"), "{text}");
+            let alone = manifest.input_only_for("a", |_| false);
+            assert_eq!(alone.is_some(), own != "mail", "{text}");
         }
     }
 }

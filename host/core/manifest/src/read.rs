@@ -26,6 +26,12 @@ pub enum ManifestError {
     },
 }
 
+pub(super) fn folder_of(path: &Path) -> &Path {
+    path.parent()
+        .filter(|p| !p.as_os_str().is_empty())
+        .unwrap_or_else(|| Path::new("."))
+}
+
 impl Manifest {
     /// Reads and checks a manifest.
     ///
@@ -68,7 +74,7 @@ impl Manifest {
     /// # Errors
     /// The file cannot be read, or the manifest is not valid.
     pub fn read_with_addresses(path: &Path) -> Result<Self, ManifestError> {
-        Self::from_text(&Self::read_text(path)?, path)
+        Self::from_text(&Self::read_text(path)?, path, folder_of(path))
     }
 
     pub(super) fn read_text(path: &Path) -> Result<String, ManifestError> {
@@ -78,11 +84,7 @@ impl Manifest {
         })
     }
 
-    pub(super) fn from_text(text: &str, path: &Path) -> Result<Self, ManifestError> {
-        let folder = path
-            .parent()
-            .filter(|p| !p.as_os_str().is_empty())
-            .unwrap_or_else(|| Path::new("."));
+    pub(super) fn from_text(text: &str, path: &Path, folder: &Path) -> Result<Self, ManifestError> {
         let folder = folder
             .canonicalize()
             .map_err(|source| ManifestError::Read {

@@ -14,8 +14,11 @@ impl Host {
     /// # Errors
     /// The ledger cannot be read.
     pub async fn questions(&self) -> Result<Vec<Question>, Error> {
-        let letters = self.letters().await?;
-        Ok(letters.into_iter().map(Question::of).collect())
+        self.read(|ledger| {
+            let letters = query::waiting_for_answer(ledger)?.into_iter();
+            letters.map(|letter| Question::of(ledger, letter)).collect()
+        })
+        .await
     }
 
     /// Answers the question with this id, and returns when the answer is durable. Its flow then continues.
@@ -23,10 +26,13 @@ impl Host {
     /// # Errors
     /// The question is not open, the answer is of the other kind, or the rule names a group whose people sign their answers.
     pub async fn answer(&self, question: &str, answer: Answer) -> Result<(), Error> {
-        let mut letters = self.letters().await?.into_iter();
-        let letter = letters.find(|letter| letter.id.to_string() == question);
-        let letter =
-            letter.ok_or_else(|| Error(format!("no open question has the id {question:?}")))?;
+        // Otherwise a repeated answer could decide the next question of the same activation.
+        let _one = self.answering.lock().await;
+        let letters = self.read(|ledger| Ok(query::waiting_for_answer(ledger)?));
+        let mut letters = letters.await?.into_iter();
+        let letter = letters.find(|letter| Question::id_of(letter) == question);
+        let letter = letter
+            .ok_or_else(|| Error::new(format!("no open question has the id {question:?}")))?;
         let status = match answer.decision {
             Decision::Repeat => AnswerStatus::Repeat,
             Decision::Done => AnswerStatus::Confirmed,
@@ -45,6 +51,15 @@ impl Host {
     }
 
     async fn approve(&self, letter: &DeadLetter, answer: Answer) -> Result<(), Error> {
+        let has_form = letter
+            .question
+            .as_ref()
+            .is_some_and(|asked| asked.input.is_some());
+        if answer.arguments.is_some() && !has_form {
+            return Err(Error::new(
+                "this question has no form, so answer yes or no".to_owned(),
+            ));
+        }
         let answer = ApprovalAnswer {
             question: letter.id,
             approves: answer.decision == Decision::Approve,
@@ -57,10 +72,5 @@ impl Host {
             .host
             .answer_question(letter.activation, answer, APPLICATION);
         answered.await.map(drop).map_err(Error::of)
-    }
-
-    async fn letters(&self) -> Result<Vec<DeadLetter>, Error> {
-        self.read(|ledger| Ok(query::waiting_for_answer(ledger)?))
-            .await
     }
 }

@@ -6,6 +6,7 @@ use crate::edition::{self, Additions};
 use crate::error::Error;
 use crate::helpers::Helpers;
 use crate::host::{Host, Running};
+use crate::loading::warn_of_waits;
 use crate::subjects;
 use anyhow::ensure;
 use manes_engine::providers::host_providers;
@@ -14,8 +15,8 @@ use manes_ledger::{EmbeddedLedger, Ledger, LedgerOptions};
 use manes_runtime::host::{self as runtime, PreparedManifest, ProtectedFolders};
 use manes_runtime::manifest::{GivenComponents, Manifest};
 use manes_runtime::opening::{self, paths, with_manifest_line};
-use manes_system::{System, private};
-use std::path::{PathBuf, absolute};
+use manes_system::System;
+use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 use tokio::task::{JoinSet, spawn_blocking};
 
@@ -125,7 +126,7 @@ impl Builder {
             );
             given.insert(name, component);
         }
-        let manifest = Manifest::read_with_given(self.manifest.as_deref(), &given)?;
+        let manifest = Manifest::read_with_given(self.manifest.as_deref(), Path::new("."), &given)?;
         subjects::check(&manifest)?;
         Ok(manifest)
     }
@@ -156,22 +157,26 @@ impl Builder {
         }
         let host = Arc::new(started.map_err(|error| with_manifest_line(&manifest, error))?);
         host.set_last_duty(manes_runtime::witnesses::last_round);
-        let mut running = Running {
-            tasks: JoinSet::new(),
-            additions,
-        };
-        if let Err(error) = begin(&host, &mut running).await {
-            let _follows_from_it = running.stop(host).await;
+        let tasks = JoinSet::new();
+        // From here on, dropping it stops the host, also if the caller gives up.
+        let host = Host::new(host, folders.home, Running { tasks, additions });
+        if let Err(error) = begin(&host).await {
+            let _follows_from_it = host.stop().await;
             return Err(error);
         }
-        Ok(Host::new(host, folders.home, running))
+        Ok(host)
     }
 }
 
-async fn begin(host: &Arc<runtime::Host>, running: &mut Running) -> anyhow::Result<()> {
-    running.tasks = running.additions.serve(host)?;
-    host.begin().await?;
-    subjects::exchange(host.clone(), &mut running.tasks).await;
+async fn begin(Host { host, running, .. }: &Host) -> anyhow::Result<()> {
+    if let Some(Running { tasks, additions }) = &mut *running.lock().await {
+        *tasks = additions.serve(host)?;
+        host.begin().await?;
+        subjects::exchange(host.clone(), tasks).await;
+        for name in host.manifest().agent.keys() {
+            warn_of_waits(host, name).await;
+        }
+    }
     Ok(())
 }
 
@@ -185,7 +190,7 @@ fn active_manifest(
     };
     ensure!(
         files.given.is_empty(),
-        "this ledger runs the deployed version {number}, which would replace your components; add them with `load_component`"
+        "this ledger runs the deployed version {number}, which would replace your components; remove them, or use another ledger"
     );
     edition::check(&stored)?;
     subjects::check(&stored)?;
@@ -210,8 +215,5 @@ fn prepare(
         ..LedgerOptions::default()
     };
     let opened = EmbeddedLedger::open(ledger, home, System::real(), options)?;
-    if let Err(why) = private::restrict(ledger) {
-        tracing::warn!("other users can read {}: {why}", ledger.display());
-    }
     Ok((prepared.with_own(own), Arc::new(opened)))
 }

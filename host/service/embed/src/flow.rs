@@ -104,7 +104,7 @@ impl Event {
     /// The data does not fit the type.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T, Error> {
         serde_json::from_slice(self.data())
-            .map_err(|why| Error(format!("cannot read the event on {}: {why}", self.topic)))
+            .map_err(|why| Error::new(format!("cannot read the event on {}: {why}", self.topic)))
     }
 }
 
@@ -139,6 +139,8 @@ pub enum Outcome {
     Failed {
         /// The reason, for people.
         reason: String,
+        /// True if it has not ended by itself.
+        is_cancelled: bool,
     },
     /// The flow waits for a person or a budget. You can wait for the flow again.
     #[non_exhaustive]

@@ -36,7 +36,7 @@ impl Helpers {
         let file = file.as_ref();
         let chosen = file.canonicalize().and_then(os::replace_own_executable);
         chosen.map(Self).map_err(|why| {
-            Error(format!(
+            Error::new(format!(
                 "cannot use {} for helper processes: {why}",
                 file.display()
             ))

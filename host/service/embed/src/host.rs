@@ -4,13 +4,14 @@ use crate::edition::Additions;
 use crate::error::Error;
 use crate::flow::{Event, Flow, Outcome, Replay};
 use crate::question::Question;
-use anyhow::{anyhow, bail};
+use anyhow::{Context as _, anyhow, bail};
 use manes_engine::content::event as recorded;
 use manes_format::ids::FlowId;
-use manes_ledger::Ledger;
+use manes_format::record::EndStatus;
+use manes_ledger::{Ledger, RecordQuery};
 use manes_runtime::host::clients::{self, random_id};
-use manes_runtime::host::{self as runtime, Submission};
-use manes_runtime::manifest::GivenComponents;
+use manes_runtime::host::{self as runtime, Submission, SubmissionReceipt};
+use manes_runtime::manifest::{GivenComponents, Manifest};
 use manes_runtime::replay::{Replayer, replay_attempts};
 use manes_runtime::{ids, query};
 use manes_system::System;
@@ -31,10 +32,11 @@ pub struct Host {
     pub(crate) host: Arc<runtime::Host>,
     pub(crate) home: PathBuf,
     /// The components that the application has given as bytes.
-    pub(crate) given: Mutex<GivenComponents>,
-    runtime: Handle,
+    pub(crate) given: Arc<Mutex<GivenComponents>>,
+    pub(crate) answering: Mutex<()>,
+    pub(crate) runtime: Handle,
     /// `None` after the stop.
-    running: Mutex<Option<Running>>,
+    pub(crate) running: Mutex<Option<Running>>,
 }
 
 /// What ends with a host.
@@ -44,7 +46,7 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    pub(crate) async fn stop(mut self, host: Arc<runtime::Host>) -> Result<(), Error> {
+    async fn stop(mut self, host: Arc<runtime::Host>) -> Result<(), Error> {
         self.additions.stop_serving();
         self.tasks.shutdown().await;
         let stopped = host.stop().await;
@@ -56,7 +58,8 @@ impl Running {
 impl Host {
     pub(crate) fn new(host: Arc<runtime::Host>, home: PathBuf, running: Running) -> Self {
         Self {
-            given: Mutex::new(host.manifest().given.clone()),
+            given: Arc::new(Mutex::new(host.manifest().given.clone())),
+            answering: Mutex::new(()),
             host,
             home,
             runtime: Handle::current(),
@@ -74,7 +77,7 @@ impl Host {
             .parse()
             .is_ok_and(|topic| routes.subscribers(&topic).is_empty())
         {
-            return Err(Error(format!(
+            return Err(Error::new(format!(
                 "no agent subscribes to {topic}; the agents subscribe to: {}",
                 routes.patterns().join(", ")
             )));
@@ -94,7 +97,7 @@ impl Host {
         })
     }
 
-    /// Waits until a flow has ended or needs a person. That includes the time in which an agent is paused or lacks a capability, so
+    /// Waits until a flow has ended or needs a person. That includes the time in which an agent is paused, unloaded, retried or lacks a capability, so
     /// consider [`tokio::time::timeout`]. Giving up the wait does not affect the flow.
     ///
     /// # Errors
@@ -104,22 +107,48 @@ impl Host {
         tokio::select! {
             ended = self.host.flow_ended(receipt) => {
                 ended.map_err(Error::of)?;
-                self.read(move |ledger| outcome(ledger, flow)).await
+                let manifest = self.host.manifest();
+                self.read(move |ledger| outcome(ledger, &manifest, flow)).await
             }
             Ok(()) = self.host.flow_needs_answer(receipt) => self.read(move |ledger| waiting(ledger, flow)).await,
         }
     }
 
-    /// Cancels the flow with this id, and returns when that is durable. Its running attempts stop and its questions close, but what it
-    /// has already done stays done.
+    /// Finds a flow by its id, for example to wait for it after a restart.
+    ///
+    /// # Errors
+    /// The flow is unknown.
+    pub async fn flow(&self, id: &str) -> Result<Flow, Error> {
+        let id = id.to_owned();
+        self.read(move |ledger| {
+            let flow = ids::find_flow(ledger, &id).map_err(|error| anyhow!(error.message))?;
+            let first = ledger.positions(&RecordQuery::Flow(flow))?.first().copied();
+            let index = first.context("the flow has no records")?;
+            let event = ledger
+                .read(index, 1)?
+                .pop()
+                .and_then(|root| root.envelope.event);
+            let receipt = SubmissionReceipt {
+                key: event.context("the flow begins with no event")?,
+                flow,
+                index,
+                new: false,
+            };
+            Ok(Flow {
+                id: flow.to_string(),
+                receipt,
+            })
+        })
+        .await
+    }
+
+    /// Cancels the flow with this id, and returns when that is durable. Its running attempts stop and its questions close, but a write
+    /// that has begun still finishes, and nothing is undone.
     ///
     /// # Errors
     /// The flow is unknown, or has ended.
     pub async fn cancel(&self, flow: &str) -> Result<(), Error> {
-        let id = flow.to_owned();
-        let find =
-            move |ledger: &_| ids::find_flow(ledger, &id).map_err(|error| anyhow!(error.message));
-        let flow = self.read(find).await?;
+        let flow = self.flow(flow).await?.receipt.flow;
         self.host.cancel(flow, APPLICATION).await.map_err(Error::of)
     }
 
@@ -184,11 +213,14 @@ impl Host {
 
 fn waiting(ledger: &Arc<dyn Ledger>, flow: FlowId) -> anyhow::Result<Outcome> {
     let (_, letters) = query::dead_letters_of(ledger, flow)?;
-    let questions = letters.into_iter().map(Question::of).collect();
+    let questions = letters
+        .into_iter()
+        .map(|letter| Question::of(ledger, letter));
+    let questions = questions.collect::<Result<_, _>>()?;
     Ok(Outcome::Waiting { questions })
 }
 
-fn outcome(ledger: &Arc<dyn Ledger>, flow: FlowId) -> anyhow::Result<Outcome> {
+fn outcome(ledger: &Arc<dyn Ledger>, manifest: &Manifest, flow: FlowId) -> anyhow::Result<Outcome> {
     let record = query::gather(ledger, flow)?;
     let results = record
         .events
@@ -197,11 +229,26 @@ fn outcome(ledger: &Arc<dyn Ledger>, flow: FlowId) -> anyhow::Result<Outcome> {
     let results = results
         .filter_map(|entry| recorded::Event::from_record(&entry.envelope, entry.body.as_deref()?));
     let results = results.map(Event::of).collect();
-    Ok(query::end(flow, record, [0, 0])
-        .error
-        .map_or(Outcome::Done { results }, |reason| Outcome::Failed {
-            reason,
-        }))
+    let is_cancelled = record.attempts.iter().any(|attempt| {
+        // An agent can cancel its own tasks, while the flow goes on.
+        let task = attempt.event.as_ref().and_then(|event| event.envelope.task);
+        attempt.status() == Some(EndStatus::Cancelled) && task.is_none()
+    });
+    let is_published = |topic: &str| {
+        let mut outputs = manifest.nats.outputs.values();
+        topic
+            .parse()
+            .is_ok_and(|topic| outputs.any(|output| output.topic.matches(&topic)))
+    };
+    Ok(
+        match query::end_with_receivers(flow, record, [0, 0], is_published).error {
+            Some(reason) => Outcome::Failed {
+                reason,
+                is_cancelled,
+            },
+            None => Outcome::Done { results },
+        },
+    )
 }
 
 impl Drop for Host {

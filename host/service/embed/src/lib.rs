@@ -24,9 +24,11 @@
 //!
 //! # Features
 //!
-//! - `full`, the default, adds models, sources of tools, workflows, builds from source, and the socket for commands such as
-//!   `manes answer`. Without it, a host refuses a manifest that needs one of these.
 //! - `nats` connects the sections of `[nats]` to your subjects and streams.
+//! - `full`, the default, also adds models, sources of tools, workflows, builds from source, and the socket for commands such as
+//!   `manes answer`.
+//!
+//! A host refuses a manifest that needs a missing feature.
 //!
 //! What this crate exports stays compatible in later versions. The other `manes-*` crates are internal.
 

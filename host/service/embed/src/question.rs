@@ -1,12 +1,15 @@
 //! Questions to people, and their answers.
 
 use manes_api::{DeadLetter, Decision};
+use manes_ledger::Ledger;
+use manes_runtime::query;
+use std::sync::Arc;
 
 /// A call that waits for a person.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Question {
-    /// The id for [`Host::answer`](crate::Host::answer) and `manes answer`. It stays valid across a restart.
+    /// The id for [`Host::answer`](crate::Host::answer). It stays valid across a restart, and no later question gets it again.
     pub id: String,
     /// The id of its flow.
     pub flow: String,
@@ -14,36 +17,47 @@ pub struct Question {
     pub agent: String,
     /// The user of the flow.
     pub user: Option<String>,
-    /// The tool, request or function.
+    /// The tool, request or function. If the question concerns no single call, this says why the host asks.
     pub about: String,
     /// Its arguments. An agent has chosen them, so show them as plain text.
     pub arguments: String,
     /// What a tool itself asks, such as an MCP server with a form.
     pub prompt: Option<String>,
+    /// The JSON schema of that form.
+    pub form: Option<String>,
     /// True if the call has not begun, and needs [`Answer::yes`] or [`Answer::no`]. Otherwise it is a write that may have happened, and
-    /// needs [`Answer::repeat`], [`Answer::done`] or [`Answer::give_up`].
+    /// needs [`Answer::repeat`] or [`Answer::give_up`]. For a tool, [`Answer::done`] is possible too.
     pub is_approval: bool,
 }
 
 impl Question {
-    pub(crate) fn of(letter: DeadLetter) -> Self {
-        let is_approval = letter.question.is_some();
-        let uncertain = letter.writes.into_iter().rfind(|write| !write.certain);
-        let (about, arguments, prompt) = match (letter.question, uncertain) {
-            (Some(asked), _) => (asked.about, asked.arguments.to_string(), asked.input),
-            (None, Some(write)) => (write.target, write.arguments, None),
-            (None, None) => (letter.message, String::new(), None),
+    pub(crate) fn of(ledger: &Arc<dyn Ledger>, letter: DeadLetter) -> anyhow::Result<Self> {
+        let (id, is_approval) = (Self::id_of(&letter), letter.question.is_some());
+        let (about, arguments, prompt) = match letter.question {
+            Some(asked) => (asked.about, asked.arguments.to_string(), asked.input),
+            None => match query::asked_write(ledger, &letter)? {
+                Some(write) => (write.target, write.arguments, None),
+                None => (letter.message, String::new(), None),
+            },
         };
-        Self {
-            id: letter.id.to_string(),
+        Ok(Self {
+            id,
             flow: letter.flow.to_string(),
             agent: letter.agent,
             user: letter.user,
             about,
             arguments,
+            form: prompt
+                .as_ref()
+                .and_then(|input| Some(input.schema.as_ref()?.to_string())),
             prompt: prompt.map(|input| input.to_string()),
             is_approval,
-        }
+        })
+    }
+
+    /// All questions of an activation about its writes have the same letter, so the record tells them apart.
+    pub(crate) fn id_of(letter: &DeadLetter) -> String {
+        format!("{}-{}", letter.id, letter.record)
     }
 }
 
@@ -72,9 +86,8 @@ impl Answer {
         Self::new(Decision::Approve)
     }
 
-    /// Allows the call with all its arguments replaced, or fills in a tool's form. `json` is the text of a JSON object, and the rules
-    /// apply to it again.
-    pub fn yes_with(json: &str) -> Self {
+    /// Fills in the form of a tool that [asks](Question::prompt). `json` is the text of a JSON object.
+    pub fn form(json: &str) -> Self {
         Self {
             arguments: Some(json.to_owned()),
             ..Self::yes()

@@ -32,6 +32,11 @@ pub(crate) async fn build(manifest: &Manifest, _: &Path, _: Option<&str>) -> any
 
 /// Refuses a manifest with a part that would never run.
 pub(crate) fn check(manifest: &Manifest) -> anyhow::Result<()> {
+    // Signed answers come only through the socket.
+    let signing = manifest
+        .people
+        .iter()
+        .find(|(_, group)| !group.keys.is_empty());
     let sections = [
         ("model", manifest.model.keys().next()),
         ("mcp", manifest.mcp.keys().next()),
@@ -42,6 +47,7 @@ pub(crate) fn check(manifest: &Manifest) -> anyhow::Result<()> {
         ("role", manifest.role.keys().next()),
         ("workflow", manifest.workflow.keys().next()),
         ("notify", manifest.notify.keys().next()),
+        ("people", signing.map(|(name, _)| name)),
     ];
     let sections = sections
         .into_iter()

@@ -13,6 +13,7 @@ use manes_tests::components;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 fn helpers() -> Helpers {
     Helpers::in_executable(binary("embed-example")).unwrap()
@@ -36,14 +37,14 @@ fn discount(size: &str) -> Component {
     Component::capability("discount", bytes(&format!("{size}-discount")))
 }
 
-/// A host without a manifest. `calls` counts the prices that it was asked for, and the first price of a bomb panics.
+/// A host without a manifest. `calls` counts the prices that it was asked for, and the first two prices of a bomb panic.
 fn empty(desk: &Desk, calls: &Arc<AtomicU32>) -> Builder {
     let calls = calls.clone();
     let prices =
         Capability::new("prices", WIT).write("prices.price", move |_, (item,): (String,)| {
             let earlier = calls.fetch_add(1, Ordering::SeqCst);
             async move {
-                assert!(item != "bomb" || earlier > 0);
+                assert!(item != "bomb" || earlier > 1);
                 Ok::<_, String>(400)
             }
         });
@@ -106,7 +107,20 @@ async fn components_come_from_bytes_with_their_grants_and_leave_again() -> Resul
     let host = empty(&desk, &Arc::default()).start().await?;
     says(order(&host, "tea").await, "no agent subscribes");
     host.load_component(cashier()).await?;
-    let first = order(&host, "tea").await?;
+    // Both events wait, because the discount is missing.
+    let (first, second) = (order(&host, "tea").await?, order(&host, "gin").await?);
+    host.cancel(second.id()).await?;
+    let cancelled = host.wait(&second).await?;
+    assert!(
+        matches!(
+            cancelled,
+            Outcome::Failed {
+                is_cancelled: true,
+                ..
+            }
+        ),
+        "{cancelled:?}"
+    );
     host.load_component(discount("large")).await?;
     assert_eq!(price(&host, &first).await?, 200);
     host.load_component(discount("small")).await?;
@@ -118,12 +132,33 @@ async fn components_come_from_bytes_with_their_grants_and_leave_again() -> Resul
     let reason = failure(&host, &order(&host, "gin").await?).await;
     assert!(reason.contains("never if item = gin"), "{reason}");
 
+    let without_result = Component::agent("cashier", bytes("cashier"))
+        .subscribe("order.placed")
+        .publish("order.priced")
+        .import("shop:till/prices")
+        .import("shop:till/discounts");
+    host.load_component(without_result).await?;
+    assert!(
+        failure(&host, &order(&host, "tea").await?)
+            .await
+            .contains("unrouted")
+    );
+
     says(host.unload("discount").await, "users: cashier");
     host.unload("cashier").await?;
     says(order(&host, "tea").await, "no agent subscribes");
     says(host.unload("cashier").await, "cashier");
-    host.load("cashier").await?;
-    failure(&host, &order(&host, "gin").await?).await;
+    host.load_component(cashier()).await?;
+    assert_eq!(price(&host, &order(&host, "gin").await?).await?, 360);
+
+    // The host finishes a change whose caller gives up, so that the next change begins from the true state.
+    for patience in 0..20 {
+        let wide = host.load_component(cashier());
+        let _given_up = tokio::time::timeout(Duration::from_micros(300 * patience), wide).await;
+        let narrow = cashier().restrict("shop:till/prices#price never");
+        host.load_component(narrow).await?;
+        failure(&host, &order(&host, "gin").await?).await;
+    }
     host.stop().await?;
     manes(&desk, "verify").ok();
     manes(&desk, "replay").arg(first.id()).ok();
@@ -146,6 +181,10 @@ async fn a_mistake_in_a_component_is_named_and_changes_nothing() -> Result<(), E
     let forged = "x]\nhttp = ['* example.com/']\n[agent.y";
     for (component, named) in [
         (junk, "discount"),
+        (
+            Component::capability("cashier", bytes("cashier")),
+            "no capability",
+        ),
         (cashier().http("FETCH"), "FETCH"),
         (cashier().result("a..b"), "a..b"),
         (cashier().import("shop:till/prizes"), "prizes"),
@@ -193,8 +232,9 @@ async fn the_application_answers_and_cancels_also_after_a_restart() -> Result<()
     };
     says(host.answer("", Answer::yes()).await, "no open question");
     says(host.answer(&tea.1, Answer::repeat()).await, "`yes`");
+    says(host.answer(&tea.1, Answer::form("{}")).await, "no form");
     host.answer(&tea.1, Answer::yes().by("ada")).await?;
-    assert_eq!(price(&host, &tea.0).await?, 200);
+    assert_eq!(price(&host, &host.flow(tea.0.id()).await?).await?, 200);
     says(host.answer(&tea.1, Answer::yes()).await, "no open question");
     host.answer(&gin.1, Answer::no("not today")).await?;
     assert!(failure(&host, &gin.0).await.contains("not today"));
@@ -208,6 +248,26 @@ async fn the_application_answers_and_cancels_also_after_a_restart() -> Result<()
     let record = manes(&desk, "flow").arg(tea.0.id()).json().to_string();
     assert!(record.contains("ada (client/application)"), "{record}");
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_flow_that_fails_after_it_has_cancelled_a_task_is_not_cancelled() -> Result<(), Error> {
+    let desk = Desk::new("");
+    let ask = Component::agent("ask", bytes("ask"))
+        .subscribe("ask")
+        .publish("ask")
+        .publish("ask.done");
+    let host = empty(&desk, &Arc::default()).component(ask).start().await?;
+    let work = serde_json::json!({
+        "ask": [["ask", {}]], "delays": [600_000], "within_ms": 1, "cancel": [0], "fail": "too slow",
+    });
+    let flow = host.submit(Event::json("ask", &work)?).await?;
+    let outcome = host.wait(&flow).await?;
+    assert!(
+        matches!(&outcome, Outcome::Failed { reason, is_cancelled: false, .. } if reason.contains("too slow")),
+        "{outcome:?}"
+    );
+    host.stop().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -225,14 +285,22 @@ async fn the_application_decides_about_a_write_with_an_unknown_outcome() -> Resu
     let builder = empty(&desk, &calls).component(cashier);
     let host = builder.component(discount("large")).start().await?;
     let flow = order(&host, "bomb").await?;
-    let question = question(&host, &flow).await;
-    assert!(!question.is_approval, "{question:?}");
-    assert!(question.about.contains("price"), "{question:?}");
-    says(host.answer(&question.id, Answer::yes()).await, "`repeat`");
-    host.answer(&question.id, Answer::repeat().by("ada"))
-        .await?;
+    let first = question(&host, &flow).await;
+    assert!(
+        !first.is_approval && first.about.contains("price"),
+        "{first:?}"
+    );
+    assert!(first.arguments.contains("bomb"), "{first:?}");
+    says(host.answer(&first.id, Answer::yes()).await, "`repeat`");
+    host.answer(&first.id, Answer::repeat().by("ada")).await?;
+    let second = question(&host, &flow).await;
+    says(
+        host.answer(&first.id, Answer::repeat()).await,
+        "no open question",
+    );
+    host.answer(&second.id, Answer::repeat()).await?;
     assert_eq!(price(&host, &flow).await?, 200);
-    assert_eq!(calls.load(Ordering::SeqCst), 2);
+    assert_eq!(calls.load(Ordering::SeqCst), 3);
     host.stop().await?;
     manes(&desk, "verify").ok();
     Ok(())
@@ -247,9 +315,21 @@ async fn a_follower_gets_each_event_once_and_continues_after_a_restart() -> Resu
     };
     let host = start().await?;
     price(&host, &order(&host, "earlier").await?).await?;
-    says(host.follow("a..b"), "a..b");
-    says(host.follow_from("order.>", 1 << 40), "ends at");
-    let mut follower = host.follow("order.priced")?;
+    says(host.follow("a..b").await, "a..b");
+    let mut follower = host.follow("order.priced").await?;
+    let first = follower.position();
+    let (index, hash) = first.split_once('-').unwrap();
+    for foreign in [
+        "",
+        "7",
+        &format!("{index}-{}", "0".repeat(64)),
+        &format!("999999-{hash}"),
+    ] {
+        says(
+            host.follow_from("order.>", Some(foreign)).await,
+            "does not contain",
+        );
+    }
     let mut flows = Vec::new();
     // These are more records than a follower reads at a time.
     for number in 0..60 {
@@ -267,18 +347,21 @@ async fn a_follower_gets_each_event_once_and_continues_after_a_restart() -> Resu
             () = std::future::ready(()) => follower.next().await?,
         };
         let Some(next) = next else { break };
-        seen.push(next);
+        seen.push((next.flow, follower.position()));
     }
-    assert!(
-        seen.iter()
-            .map(|one| &one.flow)
-            .eq(flows.iter().map(Flow::id))
-    );
+    assert!(seen.iter().map(|one| &one.0).eq(flows.iter().map(Flow::id)));
 
     manes(&desk, "forget u58 --yes").ok();
     let host = start().await?;
-    let mut follower = host.follow_from("order.priced", seen[57].position)?;
-    says(follower.next().await, "erased");
+    let mut follower = host.follow_from("order.priced", Some(&first)).await?;
+    assert_eq!(follower.next().await?.unwrap().flow, flows[0].id());
+    let mut follower = host.follow_from("order.placed", None).await?;
+    assert_eq!(
+        follower.next().await?.unwrap().event.parse::<String>()?,
+        "earlier"
+    );
+    let mut follower = host.follow_from("order.priced", Some(&seen[57].1)).await?;
+    assert!(follower.next().await.unwrap_err().is_erased());
     assert_eq!(follower.next().await?.unwrap().flow, flows[59].id());
     host.stop().await
 }

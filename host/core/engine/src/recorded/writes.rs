@@ -35,6 +35,22 @@ pub struct Write {
 /// # Errors
 /// A body is missing or cannot be decoded.
 pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
+    Ok(keyed(records)?
+        .into_iter()
+        .map(|(_, write)| write)
+        .collect())
+}
+
+/// The write whose intent has this leaf hash.
+#[must_use]
+pub fn of_intent(records: &[Entry], leaf: Digest) -> Option<Write> {
+    let intent = records.iter().find(|entry| entry.leaf == leaf)?;
+    let wanted = CallBody::of(intent)?.key?;
+    let mut all = keyed(records).ok()?.into_iter();
+    all.find_map(|(key, write)| (key == wanted).then_some(write))
+}
+
+fn keyed(records: &[Entry]) -> Result<Vec<(Digest, Write)>, MissingRecord> {
     let mut attempts: BTreeMap<Option<u64>, Vec<Entry>> = BTreeMap::new();
     let mut confirmed = HashSet::new();
     let (mut asked, mut changed) = (HashMap::new(), HashMap::new());
@@ -118,7 +134,7 @@ pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
             }
         }
     }
-    Ok(writes.into_iter().map(|(_, write)| write).collect())
+    Ok(writes)
 }
 
 /// What a guest has set in its latest request of `wasi:http`, by the name of the setter.

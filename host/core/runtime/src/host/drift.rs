@@ -107,7 +107,7 @@ fn compare(
     loaded: &BTreeMap<String, Option<Digest>>,
     digests: &FileDigests,
 ) -> Result<ManifestDrift, ManifestError> {
-    let theirs = Manifest::read_with_given(Some(file), &ours.given)?;
+    let theirs = Manifest::read_with_given(Some(file), &ours.folder, &ours.given)?;
     // A missing file is ignored: it is probably being built, and the next start reports it
     // otherwise.
     let is_older = |name: &str| {

@@ -142,7 +142,14 @@ impl Host {
                 known: known.join(", "),
             });
         }
-        let plan = self.plan(&registry, self.manifest(), components).await?;
+        let manifest = self.manifest();
+        let is_loaded = |other: &str| components.agents.contains_key(other);
+        if !force && let Some(section) = manifest.input_only_for(name, is_loaded) {
+            return Err(HostError::Other(format!(
+                "cannot unload {name}, because the messages of [nats.in.{section}] would be lost; replace or pause the agent, or remove that section first"
+            )));
+        }
+        let plan = self.plan(&registry, manifest, components).await?;
         let by = plan.changed(&registry, name, ACTIVE, WAITING);
         if !by.is_empty() && !force {
             return Err(HostError::InUse {

@@ -87,6 +87,10 @@ pub fn with_manifest_line(manifest: &Manifest, error: &HostError) -> Option<Stri
         HostError::Read { name, .. } | HostError::Load { name, .. } => (name, "component"),
         _ => return None,
     };
+    // Nobody has written the section of a component from bytes.
+    if manifest.given.contains_key(name) {
+        return None;
+    }
     let shown = manifest.at(name, key, &error.to_string());
     let file = manifest
         .file

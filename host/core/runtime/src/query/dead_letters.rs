@@ -103,6 +103,20 @@ pub fn flows_with_letters(records: &impl Records) -> Result<HashSet<FlowId>, Led
     Ok(open.into_values().map(|letter| letter.flow).collect())
 }
 
+/// The write about whose outcome an activation asks. `None` if its question concerns no single write.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn asked_write(
+    records: &impl Records,
+    letter: &DeadLetter,
+) -> Result<Option<writes::Write>, LedgerError> {
+    let mut about = None;
+    records.each_at(&[letter.record], |end| about = end.envelope.earlier)?;
+    let own = records_of(records, letter.flow, letter.activation)?;
+    Ok(about.and_then(|leaf| writes::of_intent(&own, leaf)))
+}
+
 /// An activation that is a dead letter or waits for people.
 struct OpenLetter {
     state: ActivationState,

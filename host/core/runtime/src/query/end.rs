@@ -11,10 +11,17 @@ use manes_format::record::EndStatus;
 
 /// The results of a flow that has ended, or its error.
 #[must_use]
-pub fn end(
+pub fn end(flow: FlowId, record: FlowRecord, tokens: [u64; 2]) -> RunEnd {
+    end_with_receivers(flow, record, tokens, |_| false)
+}
+
+/// Like [`end`], for a client that also counts an event as delivered if its topic `has_receiver` outside of the host.
+#[must_use]
+pub fn end_with_receivers(
     flow: FlowId,
     mut record: FlowRecord,
     [input_tokens, output_tokens]: [u64; 2],
+    has_receiver: impl Fn(&str) -> bool,
 ) -> RunEnd {
     let [_, cost] = used(&record);
     let without_budget = record
@@ -33,7 +40,10 @@ pub fn end(
         .filter(|event| record.answers.contains(&event.leaf));
     let texts: Vec<String> = results.filter_map(result_text).collect();
     let unrouted = || {
-        let (event, why) = view.unrouted().next().filter(|_| texts.is_empty())?;
+        let lost = view
+            .unrouted()
+            .find(|(event, _)| !has_receiver(&event.topic));
+        let (event, why) = lost.filter(|_| texts.is_empty())?;
         Some(format!(
             "the flow has no result, and its event on {} is unrouted: {why}",
             event.topic

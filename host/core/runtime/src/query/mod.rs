@@ -25,9 +25,10 @@ mod witnesses;
 pub use agents::{deployed, deployed_with, deployments};
 pub use conversation::conversation;
 pub use dead_letters::{
-    dead, dead_count, dead_letter, dead_letters_of, flows_with_letters, waiting_for_answer,
+    asked_write, dead, dead_count, dead_letter, dead_letters_of, flows_with_letters,
+    waiting_for_answer,
 };
-pub use end::end;
+pub use end::{end, end_with_receivers};
 pub use erasures::unfinished_forgetting;
 pub use gather::{
     FlowRecord, NamedId, gather, gather_activation, gather_around, gather_from,

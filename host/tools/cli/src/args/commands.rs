@@ -300,7 +300,7 @@ pub(crate) struct SwapArgs {
 pub(crate) struct UnloadArgs {
     /// Name of the agent or capability
     pub(crate) name: String,
-    /// Unload even if others need it; they wait until it is loaded again
+    /// Unload even if others need it; they wait until it is loaded again, but messages from NATS can lose their receiver
     #[arg(long)]
     pub(crate) force: bool,
 }
@@ -309,10 +309,10 @@ pub(crate) struct UnloadArgs {
 pub(crate) struct FlowArgs {
     /// Id of the flow (the first digits are enough), or a file that `manes export` wrote
     pub(crate) id: String,
-    /// Show every call, with one line for each HTTP request
+    /// Show every call and event, with one line for each HTTP request or run of random values
     #[arg(long)]
     pub(crate) calls: bool,
-    /// Like --calls, but also show each call of an HTTP request
+    /// Like --calls, but with one line for each call
     #[arg(long)]
     pub(crate) all_calls: bool,
 }

@@ -75,10 +75,7 @@ pub(super) fn page() -> anyhow::Result<String> {
             "chat" | "code" | "memory" | "nats" => &top[name],
             _ => &top[name]["additionalProperties"],
         };
-        let described = top
-            .get(name)
-            .filter(|top| top.is_object())
-            .unwrap_or(section);
+        let described = top.get(name).unwrap_or(section);
         let about = described["description"].as_str().unwrap_or_default();
         let required = names(&section["required"]);
         let _ = write!(
