@@ -202,7 +202,8 @@ def main() -> None:
             print("cargo-nextest is not installed, so the tests run more slowly and without time limits.", flush=True)
             cargo_test(totals, ["--tests"], in_part(totals, filters))
         if not filters and PART in ("", "short"):
-            cargo_test(totals, [*time_limit(), "--doc"], [])
+            # `--doc` overrides `doctest = false`, and the examples of the twin run under their real crate's name.
+            cargo_test(totals, [*time_limit(), "--doc", "--exclude", "manes-embed-small"], [])
         print(summary(totals, notes.read()))
     if totals.is_ok and totals.passed == 0:
         sys.exit(f"no test has a name that contains {' or '.join(filters)}")
