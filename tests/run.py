@@ -176,7 +176,7 @@ def summary(totals: Totals, notes: str) -> str:
     for need, tests in sorted(skipped.items()):
         lines += [f"\nSKIPPED: {need}", *(f"    {test}" for test in sorted(tests))]
     if sys.platform != "linux":
-        lines += ["\nSKIPPED, and not counted: only Linux has fresh_memory, tools::confined and host/capabilities/connect/tests"]
+        lines += ["\nSKIPPED, and not counted: only Linux has fresh_memory, tools::confined and connect/tests"]
     if sys.platform != "linux" or "MANES_TEST_PORTABLE" in os.environ:
         lines += ["\nSKIPPED, and not counted: light_agents_have_a_higher_priority_than_heavy_ones needs Linux"]
     count = len(set().union(*skipped.values()))
