@@ -169,12 +169,13 @@ fn no_change_is_lost_or_doubled() {
     }
     until("all flows", || {
         let flows = Cmd::reading(&desk).args(["flows"]).json();
-        let done = flows
+        let has_ended = flows
             .as_array()?
             .iter()
-            .filter(|flow| flow["status"] == "done");
-        (done.count() as u64 == EVENTS).then_some(())
+            .all(|flow| flow["status"] != "open");
+        has_ended.then_some(())
     });
+    assert_eq!(Cmd::reading(&desk).args(["dead"]).json(), json!([]));
     drop(up);
     let found = steps(
         &desk,
@@ -325,6 +326,45 @@ fn versions_are_compared_before_a_payment_that_has_waited() {
     let payments = desk.folder().join("bank/payments.csv");
     let payments = std::fs::read_to_string(payments).expect("payments");
     assert_eq!(payments.lines().count(), 1);
+}
+
+#[test]
+fn a_conflict_does_not_use_up_an_attempt() {
+    let (agent, tools) = (component("remember"), component("fragile"));
+    // The host finds the conflict before the write `work`, and after the read `rate` when the attempt ends.
+    for tool in ["x/work", "x/rate"] {
+        // The question holds the first attempt while the entry changes.
+        let desk = Desk::new(&format!(
+            "[agent.a]\ncomponent = {agent:?}\nsubscribe = [\"a.do\"]\npublish = [\"memory.used\"]\n\
+             attempts = 2\nmemory = {ALL}\ntools = [\"{tool} ask\"]\n[capability.x]\ncomponent = {tools:?}\n"
+        ));
+        let _up = desk.up();
+        let steps = json!([
+            ["retry-if", "shared/x"],
+            ["put", "shared/x", "one", 0],
+            ["call", tool, {}]
+        ]);
+        Cmd::manes(&desk)
+            .args(["emit", "a.do", &steps.to_string()])
+            .ok();
+        let question = until("the agent waits", || {
+            let open = Cmd::manes(&desk).arg("answer").json();
+            Some(open[0]["question"]["leaf"].as_str()?.to_owned())
+        });
+        Cmd::manes(&desk)
+            .args(["memory", "set", "shared/x", "two"])
+            .ok();
+        Cmd::manes(&desk)
+            .args(["answer", &question, "yes"])
+            .exits(3);
+        let flows = Cmd::reading(&desk).args(["flows"]).json();
+        let id = flows[0]["flow"].as_str().expect("a flow");
+        let flow = Cmd::reading(&desk).args(["flow", id]).json();
+        let attempts = flow["activations"].as_array().expect("attempts");
+        let ends = Vec::from_iter(attempts.iter().map(|attempt| &attempt["status"]));
+        assert_eq!(ends, ["interrupted", "retry", "retry"], "{flow:#}");
+        Cmd::reading(&desk).args(["replay", id]).ok();
+    }
 }
 
 #[test]

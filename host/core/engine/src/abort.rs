@@ -73,6 +73,9 @@ pub enum AbortReason {
     /// The attempt cannot be resumed after its host stopped.
     #[error("{0}")]
     Interrupted(String),
+    /// Another attempt has changed the memory first. The event is then handled again.
+    #[error("{0}")]
+    Outdated(String),
     /// In a replay: the run differs from the record.
     #[error("{0}")]
     Diverged(Box<Divergence>),
@@ -106,6 +109,7 @@ impl AbortReason {
             Self::Unknown { .. } | Self::Departed { .. } => EndStatus::Unknown,
             Self::Ledger(_)
             | Self::Interrupted(_)
+            | Self::Outdated(_)
             | Self::Stopped
             | Self::Parked
             | Self::Dropped => EndStatus::Interrupted,

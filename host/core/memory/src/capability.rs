@@ -522,7 +522,10 @@ impl Provider for MemoryInstance {
         Box::pin(async move {
             let checked = self.memory.check(expecting).await;
             checked.map_err(|error| {
-                ProviderFailure::Ended(AbortReason::Interrupted(error.to_string()))
+                ProviderFailure::Ended(match error {
+                    MemoryError::Conflict { .. } => AbortReason::Outdated(error.to_string()),
+                    _ => AbortReason::Interrupted(error.to_string()),
+                })
             })
         })
     }

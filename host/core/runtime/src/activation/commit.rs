@@ -2,7 +2,7 @@
 
 use super::{AttemptTask, HostContext, emitted_event, next_step};
 use crate::activation::outages::OUTAGE;
-use crate::activation::prior_attempts::UncountedAttempts;
+use crate::activation::prior_attempts::{CONFLICT, UncountedAttempts};
 use crate::activation::undoing;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::AttemptResult;
@@ -21,7 +21,7 @@ use manes_policy::classifier::{MEMORY, SCHEDULES};
 use manes_policy::function::unversioned;
 use manes_system::System;
 
-/// The most attempts of an event, if other attempts change the same entries of the memory first.
+/// From this attempt of an event on, a conflict in the memory counts like any other interruption.
 const CONFLICTS_MAX: u64 = 50;
 /// The unit of the pause after such an attempt.
 const PAUSE_NS: u64 = 100_000;
@@ -186,7 +186,9 @@ impl Commit<'_> {
         now: u64,
     ) -> Result<(Option<PreparedChanges<'_>>, Vec<Record>), AttemptResult> {
         let changes = self.prepare().await.map_err(|error| match error {
-            MemoryError::Conflict { .. } => AttemptResult::outdated(&error.to_string()),
+            MemoryError::Conflict { .. } => {
+                AttemptResult::stopped(AbortReason::Outdated(error.to_string()))
+            }
             _ => AttemptResult::failed(&error.to_string()),
         })?;
         let records: Vec<Record> = changes
@@ -247,17 +249,16 @@ impl Commit<'_> {
     /// Adds the status of `run` and the next step to the envelope of an end, and logs a failure.
     fn end(&self, run: &AttemptResult, end: Envelope) -> Envelope {
         let (subject, rules) = (self.subject, self.rules);
-        let retry_for_s = rules
-            .retry_for_s
-            .filter(|_| run.status == EndStatus::Retry && !run.is_outdated);
+        let retry_for_s = rules.retry_for_s.filter(|_| run.status == EndStatus::Retry);
         let outage_ns =
             retry_for_s.and_then(|seconds| rules.uncounted.outage.pause_ns(seconds, end.time_ns));
+        let is_repeated = run.is_outdated() && subject.attempt < CONFLICTS_MAX;
         let next_step = match open_question(run) {
             Some(_) => NextStep::AskOperator,
             None if outage_ns.is_some() => NextStep::Retry,
             // The people and agents who have answered must not do it in vain.
             None if rules.has_waited && run.status == EndStatus::Interrupted => NextStep::Retry,
-            None if run.is_outdated && subject.attempt < CONFLICTS_MAX => NextStep::Retry,
+            None if is_repeated => NextStep::Retry,
             // Another attempt would begin with the same calls.
             None if rules.original_was_done.is_some() && run.status == EndStatus::Interrupted => {
                 NextStep::DeadLetter
@@ -278,7 +279,7 @@ impl Commit<'_> {
         let wait_ns = match run.after_ms {
             _ if is_undone => 0,
             Some(ms) => ms * 1_000_000,
-            None if run.is_outdated => self.pause_ns(subject.attempt),
+            None if run.is_outdated() => self.pause_ns(subject.attempt),
             None => backoff_ns(run.status, subject.attempt),
         };
         if run.status != EndStatus::Done {
@@ -295,6 +296,7 @@ impl Commit<'_> {
             rule: is_undone
                 .then_some(UNDO)
                 .or_else(|| outage_ns.and(Some(OUTAGE)))
+                .or_else(|| is_repeated.then_some(CONFLICT))
                 .map(str::to_owned),
             ..end
         }

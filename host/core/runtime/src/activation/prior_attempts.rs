@@ -15,6 +15,12 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// The most interrupted attempts that do not count, in case the agent itself is the reason why its hosts stop.
 const UNCOUNTED_MAX: usize = 50;
+/// The `rule` in the end of an attempt that does not count, because another one has changed the memory first.
+pub(crate) const CONFLICT: &str = "conflict";
+
+pub(crate) fn is_conflict(end: &Envelope) -> bool {
+    end.kind() == RecordKind::End && end.rule.as_deref() == Some(CONFLICT)
+}
 
 /// The calls that attempt number `attempt` has to follow.
 ///
@@ -103,8 +109,8 @@ fn is_progress(envelope: &Envelope) -> bool {
         && envelope.earlier.is_none()
 }
 
-/// The attempts that were interrupted after they had made progress. They do not count for `attempts`, so restarts of
-/// the host do not turn long work into a dead letter.
+/// The attempts that were interrupted after they had made progress, or by a conflict in the memory. They do not count for
+/// `attempts`, so neither restarts of the host nor a busy entry turn work into a dead letter.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct UncountedAttempts {
     earlier: u64,
@@ -117,13 +123,16 @@ impl UncountedAttempts {
     /// Reads the writes and ends of an activation whose open attempt has the number `attempt`.
     pub(crate) fn of<'a>(records: impl IntoIterator<Item = &'a Entry>, attempt: u64) -> Self {
         let (mut with_progress, mut interrupted) = (BTreeSet::new(), BTreeSet::new());
-        let (mut before_retry, mut outage) = (0, Outage::default());
+        let (mut before_retry, mut conflicts, mut outage) = (0, 0, Outage::default());
         for Entry { envelope, .. } in records {
             outage.learn(envelope);
             if envelope.kind() == RecordKind::Retry {
                 // An operator's retry begins the count anew.
                 before_retry = envelope.attempt.unwrap_or_default();
                 interrupted.clear();
+                conflicts = 0;
+            } else if is_conflict(envelope) {
+                conflicts += 1;
             } else if is_progress(envelope) {
                 with_progress.extend(envelope.attempt);
             } else if envelope.kind() == RecordKind::End
@@ -134,7 +143,7 @@ impl UncountedAttempts {
         }
         let earlier = with_progress.intersection(&interrupted).count();
         Self {
-            earlier: before_retry + earlier.min(UNCOUNTED_MAX) as u64,
+            earlier: before_retry + conflicts + earlier.min(UNCOUNTED_MAX) as u64,
             has_progress: with_progress.contains(&attempt) && earlier < UNCOUNTED_MAX,
             outage,
         }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Changes with the messages, and with anything in a deployment that an older worker would not enforce.
-pub(super) const PROTOCOL: u32 = 7;
+pub(super) const PROTOCOL: u32 = 8;
 
 /// One attempt of an activation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -214,6 +214,8 @@ pub(super) enum OutcomeMessage {
     Ended(String),
     Trap(String),
     Unknown(String),
+    /// Another attempt has changed the memory first.
+    Outdated(String),
 }
 
 /// A deployment for a worker. Its record has only the versions of built-in providers.

@@ -192,6 +192,9 @@ impl LentProviders {
             Err(ProviderFailure::Ended(AbortReason::Parked)) if let Some(wait) = wait => {
                 OutcomeMessage::Waits(RecordMessage::new(wait))
             }
+            Err(ProviderFailure::Ended(AbortReason::Outdated(why))) => {
+                OutcomeMessage::Outdated(why)
+            }
             Err(ProviderFailure::Ended(reason)) => OutcomeMessage::Ended(reason.text()),
             Err(ProviderFailure::Trap(why)) => OutcomeMessage::Trap(why),
             Err(ProviderFailure::Unknown(why)) => OutcomeMessage::Unknown(why),

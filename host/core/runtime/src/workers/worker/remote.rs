@@ -148,6 +148,7 @@ impl RemoteInstance {
                     .unwrap_or(AbortReason::Parked),
             ),
             OutcomeMessage::Ended(text) => ProviderFailure::Ended(AbortReason::from_text(&text)),
+            OutcomeMessage::Outdated(why) => ProviderFailure::Ended(AbortReason::Outdated(why)),
             OutcomeMessage::Trap(why) => ProviderFailure::Trap(why),
             OutcomeMessage::Unknown(why) => ProviderFailure::Unknown(why),
         })
