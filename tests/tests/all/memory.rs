@@ -167,15 +167,7 @@ fn no_change_is_lost_or_doubled() {
             up = desk.up();
         }
     }
-    until("all flows", || {
-        let flows = Cmd::reading(&desk).args(["flows"]).json();
-        let has_ended = flows
-            .as_array()?
-            .iter()
-            .all(|flow| flow["status"] != "open");
-        has_ended.then_some(())
-    });
-    assert_eq!(Cmd::reading(&desk).args(["dead"]).json(), json!([]));
+    all_flows_succeed(&desk);
     drop(up);
     let found = steps(
         &desk,
@@ -185,6 +177,44 @@ fn no_change_is_lost_or_doubled() {
     assert_eq!(found[0], json!(["shared/n", EVENTS.to_string(), EVENTS]));
     assert_eq!(found[1].as_array().expect("entries").len() as u64, EVENTS);
     Cmd::reading(&desk).args(["verify"]).ok();
+}
+
+#[test]
+fn a_backlog_for_one_entry_leaves_no_dead_letter() {
+    const EVENTS: u64 = 40;
+    let desk = desk(&[("a", ALL)]);
+    desk.write_manifest(&format!("{}concurrency = 16\n", desk_text(&desk)));
+    let up = desk.up();
+    Cmd::manes(&desk).args(["pause", "a"]).ok();
+    let count = json!([["count", "shared/n"]]).to_string();
+    for _ in 0..EVENTS {
+        Cmd::manes(&desk).args(["emit", "a.do", &count]).ok();
+    }
+    Cmd::manes(&desk).args(["resume", "a"]).ok();
+    all_flows_succeed(&desk);
+    drop(up);
+    let found = steps(&desk, "a", &json!([["get", "shared/n"]]));
+    assert_eq!(found[0][1], EVENTS.to_string());
+}
+
+fn all_flows_succeed(desk: &Desk) {
+    until("all flows have ended", || {
+        let flows = Cmd::reading(desk).args(["flows"]).json();
+        let mut flows = flows.as_array()?.iter();
+        flows.all(|flow| flow["status"] != "open").then_some(())
+    });
+    assert_eq!(Cmd::reading(desk).args(["dead"]).json(), json!([]));
+}
+
+#[test]
+fn only_a_retry_right_after_a_conflict_is_free() {
+    let desk = desk(&[("a", ALL)]);
+    desk.write_manifest(&format!("{}attempts = 2\n", desk_text(&desk)));
+    steps(&desk, "a", &json!([["put", "shared/x", 1]]));
+    let later = json!([["put", "shared/x", 2, 0], ["retry-if", "shared/x"]]).to_string();
+    Cmd::manes(&desk).args(["run", "a.do", &later]).exits(3);
+    let dead = Cmd::reading(&desk).args(["dead"]).json();
+    assert_eq!(dead[0]["attempts"], 2, "{dead}");
 }
 
 #[test]

@@ -388,12 +388,12 @@ impl CallPath {
         }
         self.classifier
             .observe_outcome(&function.id, &args, outcome.as_ref());
+        self.learn(classification, digest, outcome.as_ref());
         if let (Some(outcome), true) = (&outcome, may_change_memory) {
             let attempt = self.journal.subject();
             let is_stubbed = self.providers.has_stubbed(&function.id, self.number);
             attempt.observe_memory(self.number, &function.id, &args, outcome, is_stubbed);
         }
-        self.learn(classification, digest, outcome.as_ref());
         Ok(outcome)
     }
 
@@ -416,6 +416,9 @@ impl CallPath {
                     evidence.add_call(self.number, name, arguments, &outcome);
                 }
             }
+        }
+        if classification.effect != Effect::Local {
+            self.journal.subject().memory.set_conflict(false);
         }
         self.count_equal_call(classification, digest, outcome);
     }

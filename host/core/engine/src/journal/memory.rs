@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The beginnings of keys that only the agents of one flow, or only one agent, can use.
 const FLOW: &str = "flow/";
@@ -78,12 +79,30 @@ impl MemoryChange {
 
 /// The changes of one attempt, by the full key.
 #[derive(Debug, Clone, Default)]
-pub struct MemoryChanges(Arc<Mutex<BTreeMap<String, MemoryChange>>>);
+pub struct MemoryChanges(Arc<Changes>);
+
+#[derive(Debug, Default)]
+struct Changes {
+    by_key: Mutex<BTreeMap<String, MemoryChange>>,
+    is_in_conflict: AtomicBool,
+}
 
 impl MemoryChanges {
     /// Reads or adds changes.
     pub fn with<T>(&self, work: impl FnOnce(&mut BTreeMap<String, MemoryChange>) -> T) -> T {
-        work(&mut self.0.lock())
+        work(&mut self.0.by_key.lock())
+    }
+
+    /// True if the attempt's last read or write has told it that an entry has another version than it expected.
+    #[must_use]
+    pub fn is_in_conflict(&self) -> bool {
+        self.0.is_in_conflict.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_conflict(&self, is_in_conflict: bool) {
+        self.0
+            .is_in_conflict
+            .store(is_in_conflict, Ordering::Relaxed);
     }
 }
 
@@ -111,8 +130,8 @@ impl AttemptContext {
         memory_keys::of_schedule(&self.agent, self.audience.user_name(), name)
     }
 
-    /// Adds the change of a call of `manes:memory/memory` or `manes:schedule/schedules` that succeeded. If a stub has answered
-    /// it, its version comes from another memory than that of the test, and is not compared.
+    /// Adds the change of a call of `manes:memory/memory` or `manes:schedule/schedules` that succeeded, or notes its conflict.
+    /// If a stub has answered it, its version comes from another memory than that of the test, and is not compared.
     pub(crate) fn observe_memory(
         &self,
         call: u64,
@@ -121,8 +140,13 @@ impl AttemptContext {
         outcome: &Value,
         is_stubbed: bool,
     ) {
-        let Value::Result(Ok(returned)) = outcome else {
-            return;
+        let returned = match outcome {
+            Value::Result(Ok(returned)) => returned,
+            Value::Result(Err(Some(error))) if function.unversioned() == MEMORY => {
+                let is_conflict = matches!(&**error, Value::Variant(case, _) if case == "conflict");
+                return self.memory.set_conflict(is_conflict);
+            }
+            _ => return,
         };
         let Some((key, mut change)) = self.change_by(call, function, args, returned.as_deref())
         else {

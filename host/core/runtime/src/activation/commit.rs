@@ -21,7 +21,7 @@ use manes_policy::classifier::{MEMORY, SCHEDULES};
 use manes_policy::function::unversioned;
 use manes_system::System;
 
-/// From this attempt of an event on, a conflict in the memory counts like any other interruption.
+/// From this attempt of an event on, a conflict in the memory counts like any other failure.
 const CONFLICTS_MAX: u64 = 50;
 /// The unit of the pause after such an attempt.
 const PAUSE_NS: u64 = 100_000;
@@ -249,10 +249,15 @@ impl Commit<'_> {
     /// Adds the status of `run` and the next step to the envelope of an end, and logs a failure.
     fn end(&self, run: &AttemptResult, end: Envelope) -> Envelope {
         let (subject, rules) = (self.subject, self.rules);
-        let retry_for_s = rules.retry_for_s.filter(|_| run.status == EndStatus::Retry);
+        // An agent that learns of a conflict from its call asks for the retry itself.
+        let yields =
+            run.status == EndStatus::Retry && rules.attempts > 1 && subject.memory.is_in_conflict();
+        let is_repeated = (yields || run.is_outdated()) && subject.attempt < CONFLICTS_MAX;
+        let retry_for_s = rules
+            .retry_for_s
+            .filter(|_| run.status == EndStatus::Retry && !is_repeated);
         let outage_ns =
             retry_for_s.and_then(|seconds| rules.uncounted.outage.pause_ns(seconds, end.time_ns));
-        let is_repeated = run.is_outdated() && subject.attempt < CONFLICTS_MAX;
         let next_step = match open_question(run) {
             Some(_) => NextStep::AskOperator,
             None if outage_ns.is_some() => NextStep::Retry,
@@ -278,6 +283,7 @@ impl Commit<'_> {
         };
         let wait_ns = match run.after_ms {
             _ if is_undone => 0,
+            Some(0) if is_repeated => self.pause_ns(subject.attempt),
             Some(ms) => ms * 1_000_000,
             None if run.is_outdated() => self.pause_ns(subject.attempt),
             None => backoff_ns(run.status, subject.attempt),

@@ -109,7 +109,7 @@ fn is_progress(envelope: &Envelope) -> bool {
         && envelope.earlier.is_none()
 }
 
-/// The attempts that were interrupted after they had made progress, or by a conflict in the memory. They do not count for
+/// The attempts that were interrupted after they had made progress, or that lost a conflict in the memory. They do not count for
 /// `attempts`, so neither restarts of the host nor a busy entry turn work into a dead letter.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct UncountedAttempts {
