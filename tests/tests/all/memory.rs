@@ -211,10 +211,22 @@ fn only_a_retry_right_after_a_conflict_is_free() {
     let desk = desk(&[("a", ALL)]);
     desk.write_manifest(&format!("{}attempts = 2\n", desk_text(&desk)));
     steps(&desk, "a", &json!([["put", "shared/x", 1]]));
-    let later = json!([["put", "shared/x", 2, 0], ["retry-if", "shared/x"]]).to_string();
-    Cmd::manes(&desk).args(["run", "a.do", &later]).exits(3);
-    let dead = Cmd::reading(&desk).args(["dead"]).json();
-    assert_eq!(dead[0]["attempts"], 2, "{dead}");
+    let (get, put) = (json!(["get", "shared/x"]), json!(["put", "shared/x", 2, 0]));
+    let cases = [
+        (json!([get, put, ["retry"]]), 52),
+        (json!([get, put, get, ["retry"]]), 2),
+        // Without a read, each attempt expects the same version.
+        (json!([put, ["retry"]]), 2),
+    ];
+    for (steps, attempts) in cases {
+        let run = Cmd::manes(&desk).args(["run", "a.do", &steps.to_string()]);
+        run.exits(3);
+        let flows = Cmd::reading(&desk).args(["flows", "--last", "1"]).json();
+        let id = flows[0]["flow"].as_str().expect("a flow");
+        let flow = Cmd::reading(&desk).args(["flow", id]).json();
+        let made = flow["activations"].as_array().expect("attempts").len();
+        assert_eq!(made, attempts, "{steps}");
+    }
 }
 
 #[test]

@@ -195,7 +195,7 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(range(min = 1, max = CONCURRENCY_MAX))]
     pub concurrency: Option<u32>,
-    /// Maximum number of attempts for one event. Some kinds of failure allow fewer.
+    /// Maximum number of attempts for one event. Some kinds of failure allow fewer, and [conflicts in the memory](memory.md#when-changes-count) allow more.
     #[serde(default = "attempts_default")]
     #[schemars(range(min = 1, max = ATTEMPTS_RETRY))]
     pub attempts: u64,

@@ -133,7 +133,7 @@ pub struct Manifest {
     #[schemars(with = "Option<String>", extend("examples" = ["90d"]))]
     pub retain_threads: Option<std::time::Duration>,
     /// How long an event [waits out an outage](recovery.md#outages) of a model or a service before it becomes a dead letter. Without
-    /// this key, it gets only the `attempts` of its agent, which take about two minutes. An agent with `attempts = 1` is never retried.
+    /// this key, it gets only the `attempts` of its agent, which take about two minutes. The key does not apply to an agent with `attempts = 1`.
     #[serde(deserialize_with = "times::retry_for")]
     #[schemars(with = "Option<String>", extend("examples" = ["1h"]))]
     pub retry_for: Option<std::time::Duration>,

@@ -8,6 +8,7 @@
 //! must follow its records.
 
 mod commit;
+pub(crate) mod conflicts;
 pub(crate) mod forked;
 pub(crate) mod memory_writer;
 pub mod once;

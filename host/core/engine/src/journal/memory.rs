@@ -84,6 +84,8 @@ pub struct MemoryChanges(Arc<Changes>);
 #[derive(Debug, Default)]
 struct Changes {
     by_key: Mutex<BTreeMap<String, MemoryChange>>,
+    /// True after a call that tells the versions of entries.
+    has_read: AtomicBool,
     is_in_conflict: AtomicBool,
 }
 
@@ -93,10 +95,11 @@ impl MemoryChanges {
         work(&mut self.0.by_key.lock())
     }
 
-    /// True if the attempt's last read or write has told it that an entry has another version than it expected.
+    /// True if the attempt's last call has told it that an entry has another version than it expected. If the attempt has
+    /// read no entry, the next one would expect the same version, so that is no conflict between attempts.
     #[must_use]
     pub fn is_in_conflict(&self) -> bool {
-        self.0.is_in_conflict.load(Ordering::Relaxed)
+        self.0.is_in_conflict.load(Ordering::Relaxed) && self.0.has_read.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set_conflict(&self, is_in_conflict: bool) {
@@ -140,6 +143,11 @@ impl AttemptContext {
         outcome: &Value,
         is_stubbed: bool,
     ) {
+        if let (MEMORY, "get" | "scan" | "search") =
+            (function.unversioned(), function.name.as_str())
+        {
+            self.memory.0.has_read.store(true, Ordering::Relaxed);
+        }
         let returned = match outcome {
             Value::Result(Ok(returned)) => returned,
             Value::Result(Err(Some(error))) if function.unversioned() == MEMORY => {

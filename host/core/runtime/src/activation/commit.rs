@@ -1,8 +1,9 @@
 //! The commit point: appends the changes of the memory, the emitted events and the end of an attempt together.
 
 use super::{AttemptTask, HostContext, emitted_event, next_step};
+use crate::activation::conflicts::CONFLICT;
 use crate::activation::outages::OUTAGE;
-use crate::activation::prior_attempts::{CONFLICT, UncountedAttempts};
+use crate::activation::prior_attempts::UncountedAttempts;
 use crate::activation::undoing;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::AttemptResult;
@@ -20,11 +21,6 @@ use manes_memory::{Memory, MemoryError, PreparedChanges};
 use manes_policy::classifier::{MEMORY, SCHEDULES};
 use manes_policy::function::unversioned;
 use manes_system::System;
-
-/// From this attempt of an event on, a conflict in the memory counts like any other failure.
-const CONFLICTS_MAX: u64 = 50;
-/// The unit of the pause after such an attempt.
-const PAUSE_NS: u64 = 100_000;
 
 /// The past of an attempt, as far as it decides about its end.
 #[derive(Debug, Clone, Copy)]
@@ -249,10 +245,8 @@ impl Commit<'_> {
     /// Adds the status of `run` and the next step to the envelope of an end, and logs a failure.
     fn end(&self, run: &AttemptResult, end: Envelope) -> Envelope {
         let (subject, rules) = (self.subject, self.rules);
-        // An agent that learns of a conflict from its call asks for the retry itself.
-        let yields =
-            run.status == EndStatus::Retry && rules.attempts > 1 && subject.memory.is_in_conflict();
-        let is_repeated = (yields || run.is_outdated()) && subject.attempt < CONFLICTS_MAX;
+        let (conflicts, is_conflict) = (rules.uncounted.conflicts, self.has_lost_conflict(run));
+        let is_repeated = is_conflict && conflicts.allow_another();
         let retry_for_s = rules
             .retry_for_s
             .filter(|_| run.status == EndStatus::Retry && !is_repeated);
@@ -283,10 +277,12 @@ impl Commit<'_> {
         };
         let wait_ns = match run.after_ms {
             _ if is_undone => 0,
-            Some(0) if is_repeated => self.pause_ns(subject.attempt),
+            _ if is_conflict => conflicts.pause_ns(self.system.salt()[0]),
             Some(ms) => ms * 1_000_000,
-            None if run.is_outdated() => self.pause_ns(subject.attempt),
-            None => backoff_ns(run.status, subject.attempt),
+            None => backoff_ns(
+                run.status,
+                subject.attempt.saturating_sub(conflicts.attempts),
+            ),
         };
         if run.status != EndStatus::Done {
             tracing::warn!(target: "manes_runtime::activation", agent = subject.agent, flow = %subject.flow.short(), status = run.status.name(), "{}", run.message.escape_debug());
@@ -308,10 +304,12 @@ impl Commit<'_> {
         }
     }
 
-    /// A random pause after a conflict, so that attempts which change the same entry do not meet again.
-    fn pause_ns(&self, attempt: u64) -> u64 {
-        let [random, ..] = self.system.salt();
-        u64::from(random) * attempt * PAUSE_NS
+    /// True if the host has stopped `run` for a conflict in the memory, or if the agent has learned of one from its last call
+    /// and asks for a retry at once. A fork would read the same old version again.
+    fn has_lost_conflict(&self, run: &AttemptResult) -> bool {
+        let may_ask = self.rules.attempts > 1 && self.rules.original_was_done.is_none();
+        let asks = run.status == EndStatus::Retry && run.after_ms == Some(0);
+        run.is_outdated() || (may_ask && asks && self.subject.memory.is_in_conflict())
     }
 }
 

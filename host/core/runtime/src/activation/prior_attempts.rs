@@ -1,5 +1,6 @@
 //! What a new attempt learns from the records of the earlier attempts of its activation.
 
+use crate::activation::conflicts::{self, Conflicts};
 use crate::activation::outages::Outage;
 use crate::activation::undoing;
 use manes_engine::deploy::Deployment;
@@ -15,12 +16,6 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// The most interrupted attempts that do not count, in case the agent itself is the reason why its hosts stop.
 const UNCOUNTED_MAX: usize = 50;
-/// The `rule` in the end of an attempt that does not count, because another one has changed the memory first.
-pub(crate) const CONFLICT: &str = "conflict";
-
-pub(crate) fn is_conflict(end: &Envelope) -> bool {
-    end.kind() == RecordKind::End && end.rule.as_deref() == Some(CONFLICT)
-}
 
 /// The calls that attempt number `attempt` has to follow.
 ///
@@ -117,35 +112,37 @@ pub(crate) struct UncountedAttempts {
     /// True if the open attempt has made progress.
     has_progress: bool,
     pub(crate) outage: Outage,
+    pub(crate) conflicts: Conflicts,
 }
 
 impl UncountedAttempts {
     /// Reads the writes and ends of an activation whose open attempt has the number `attempt`.
     pub(crate) fn of<'a>(records: impl IntoIterator<Item = &'a Entry>, attempt: u64) -> Self {
         let (mut with_progress, mut interrupted) = (BTreeSet::new(), BTreeSet::new());
-        let (mut before_retry, mut conflicts, mut outage) = (0, 0, Outage::default());
+        let (mut before_retry, mut outage, mut conflicts) =
+            (0, Outage::default(), Conflicts::default());
         for Entry { envelope, .. } in records {
             outage.learn(envelope);
+            conflicts.learn(envelope);
             if envelope.kind() == RecordKind::Retry {
                 // An operator's retry begins the count anew.
                 before_retry = envelope.attempt.unwrap_or_default();
                 interrupted.clear();
-                conflicts = 0;
-            } else if is_conflict(envelope) {
-                conflicts += 1;
             } else if is_progress(envelope) {
                 with_progress.extend(envelope.attempt);
             } else if envelope.kind() == RecordKind::End
                 && envelope.status == Some(EndStatus::Interrupted.number())
+                && !conflicts::is_marked(envelope)
             {
                 interrupted.extend(envelope.attempt);
             }
         }
         let earlier = with_progress.intersection(&interrupted).count();
         Self {
-            earlier: before_retry + conflicts + earlier.min(UNCOUNTED_MAX) as u64,
+            earlier: before_retry + conflicts.attempts + earlier.min(UNCOUNTED_MAX) as u64,
             has_progress: with_progress.contains(&attempt) && earlier < UNCOUNTED_MAX,
             outage,
+            conflicts,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::RouterState;
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
-use crate::activation::{outages, prior_attempts, undoing};
+use crate::activation::{conflicts, outages, undoing};
 use manes_engine::recorded::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
@@ -179,7 +179,7 @@ impl RouterState {
             (Some(mut work), NextStep::Retry) => {
                 let is_needed = undoing::is_marked(entry)
                     || outages::is_marked(envelope)
-                    || prior_attempts::is_conflict(envelope);
+                    || conflicts::is_marked(envelope);
                 // Later attempts read any other end only together with its calls.
                 work.calls.extend((!is_needed).then_some(entry.index));
                 work.next_attempt();
