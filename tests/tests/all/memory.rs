@@ -5,7 +5,9 @@
 
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, component};
+use crate::models::mock::Mock;
 use serde_json::{Value, json};
+use std::sync::{Arc, Barrier};
 
 const ALL: &str = r#"["agent/*", "flow/*", "shared/*"]"#;
 
@@ -407,6 +409,44 @@ fn a_conflict_does_not_use_up_an_attempt() {
         assert_eq!(ends, ["interrupted", "retry", "retry"], "{flow:#}");
         Cmd::reading(&desk).args(["replay", id]).ok();
     }
+}
+
+#[test]
+fn a_conflict_before_a_write_ends_a_single_attempt() {
+    let meeting = Arc::new(Barrier::new(2));
+    let of_server = meeting.clone();
+    // The entry changes between the two meetings.
+    let shop = Mock::tools(&["look", "pay"], move |_| {
+        of_server.wait();
+        of_server.wait();
+        json!({ "content": [] }).to_string()
+    });
+    let desk = desk(&[("a", ALL)]);
+    desk.write_manifest(&format!(
+        "{}attempts = 1\ntools = [\"shop/*\"]\n{}reads = [\"look\"]\n",
+        desk_text(&desk),
+        shop.server("shop")
+    ));
+    let _up = desk.up();
+    let steps = json!([
+        ["put", "shared/x", "one", 0],
+        ["call", "shop/look", {}],
+        ["call", "shop/pay", {}]
+    ]);
+    Cmd::manes(&desk)
+        .args(["emit", "a.do", &steps.to_string()])
+        .ok();
+    meeting.wait();
+    Cmd::manes(&desk)
+        .args(["memory", "set", "shared/x", "two"])
+        .ok();
+    meeting.wait();
+    let dead = until("a dead letter", || {
+        assert_eq!(shop.calls(), ["look {}"]);
+        let dead = Cmd::reading(&desk).args(["dead"]).json();
+        dead.get(0).cloned()
+    });
+    assert_eq!(dead["attempts"], 1, "{dead}");
 }
 
 #[test]

@@ -73,7 +73,7 @@ pub enum AbortReason {
     /// The attempt cannot be resumed after its host stopped.
     #[error("{0}")]
     Interrupted(String),
-    /// Another attempt has changed the memory first. The event is then handled again.
+    /// A write is not made, because another attempt has changed the memory first.
     #[error("{0}")]
     Outdated(String),
     /// In a replay: the run differs from the record.

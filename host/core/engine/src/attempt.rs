@@ -101,6 +101,8 @@ pub struct AttemptResult {
     pub after_ms: Option<u64>,
     /// The memory of its events, which is a part of the quota that all agents share.
     pub memory: Option<Arc<QuotaShare>>,
+    /// True if another attempt has changed the memory first. The event is then handled again.
+    pub is_outdated: bool,
     /// In a replay that has also run a native program: its first difference, or why it could not run.
     pub program: Option<Box<Result<Option<Difference>, AbortReason>>>,
 }
@@ -119,10 +121,13 @@ impl AttemptResult {
         Self::end(EndStatus::Interrupted, message)
     }
 
-    /// True if another attempt has changed the memory first.
+    /// The result if another attempt has changed the memory first.
     #[must_use]
-    pub const fn is_outdated(&self) -> bool {
-        matches!(self.ended, Some(AbortReason::Outdated(_)))
+    pub fn outdated(why: &str) -> Self {
+        Self {
+            is_outdated: true,
+            ..Self::end(EndStatus::Interrupted, why)
+        }
     }
 
     /// The result if the host cannot complete the attempt.
@@ -189,6 +194,7 @@ impl AttemptResult {
             last_call: None,
             after_ms: None,
             memory: None,
+            is_outdated: false,
             program: None,
         }
     }

@@ -182,9 +182,7 @@ impl Commit<'_> {
         now: u64,
     ) -> Result<(Option<PreparedChanges<'_>>, Vec<Record>), AttemptResult> {
         let changes = self.prepare().await.map_err(|error| match error {
-            MemoryError::Conflict { .. } => {
-                AttemptResult::stopped(AbortReason::Outdated(error.to_string()))
-            }
+            MemoryError::Conflict { .. } => AttemptResult::outdated(&error.to_string()),
             _ => AttemptResult::failed(&error.to_string()),
         })?;
         let records: Vec<Record> = changes
@@ -304,12 +302,15 @@ impl Commit<'_> {
         }
     }
 
-    /// True if the host has stopped `run` for a conflict in the memory, or if the agent has learned of one from its last call
-    /// and asks for a retry at once. A fork would read the same old version again.
+    /// True if `run` is repeated for a conflict in the memory. That always holds for a conflict at its end. An earlier one
+    /// stops a write, or the agent learns of it from its last call and asks for a retry at once. It is an ordinary failure
+    /// for an agent with a single attempt, and in a fork, which would read the same old version again.
     fn has_lost_conflict(&self, run: &AttemptResult) -> bool {
-        let may_ask = self.rules.attempts > 1 && self.rules.original_was_done.is_none();
         let asks = run.status == EndStatus::Retry && run.after_ms == Some(0);
-        run.is_outdated() || (may_ask && asks && self.subject.memory.is_in_conflict())
+        let is_earlier = matches!(run.ended, Some(AbortReason::Outdated(_)))
+            || (asks && self.subject.memory.is_in_conflict());
+        let may_retry = self.rules.attempts > 1 && self.rules.original_was_done.is_none();
+        run.is_outdated || (is_earlier && may_retry)
     }
 }
 

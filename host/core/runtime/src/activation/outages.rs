@@ -8,7 +8,7 @@ pub(crate) const OUTAGE: &str = "outage";
 /// A pause lasts at least this fraction of the outage so far, so that a long outage needs few attempts.
 const PAUSES: u64 = 30;
 
-pub(crate) fn is_marked(end: &Envelope) -> bool {
+fn is_marked(end: &Envelope) -> bool {
     end.kind() == RecordKind::End && end.rule.as_deref() == Some(OUTAGE)
 }
 

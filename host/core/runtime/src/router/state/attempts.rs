@@ -2,7 +2,6 @@
 
 use super::RouterState;
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
-use crate::activation::{conflicts, outages, undoing};
 use manes_engine::recorded::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
@@ -177,10 +176,8 @@ impl RouterState {
             .unwrap_or(NextStep::Finished);
         match (work, next_step) {
             (Some(mut work), NextStep::Retry) => {
-                let is_needed = undoing::is_marked(entry)
-                    || outages::is_marked(envelope)
-                    || conflicts::is_marked(envelope);
-                // Later attempts read any other end only together with its calls.
+                // The `rule` of an end marks it for later attempts. They read any other end only together with its calls.
+                let is_needed = envelope.rule.is_some();
                 work.calls.extend((!is_needed).then_some(entry.index));
                 work.next_attempt();
                 work.earlier.extend(is_needed.then_some(entry.index));
