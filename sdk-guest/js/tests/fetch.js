@@ -158,6 +158,19 @@ test('a redirect takes no credential to another origin', async () => {
   await assert.rejects(post('/a', 1), /more than 20 times/);
 });
 
+test('a redirect drops the headers of a body only if it changes the method', async () => {
+  for (const init of [{ method: 'GET', body: null }, { method: 'PUT' }]) {
+    answers.push(reply(303, { location: '/b' }), reply(200));
+    await post('/a', 1, { ...init, headers: { 'content-type': 'text/csv' } });
+  }
+  const sent = requests.map(({ method, headers }) => [
+    method,
+    new Map(headers).has('content-type'),
+  ]);
+  assert.deepEqual(sent[1], ['GET', true]);
+  assert.deepEqual(sent[3], ['GET', false]);
+});
+
 test('a compressed response is decoded, or else fails', async () => {
   async function get(encoding, body) {
     answers.push({ result: { status: 200, headers: [['content-encoding', encoding]], body } });

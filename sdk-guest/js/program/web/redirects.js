@@ -24,7 +24,8 @@ export const without = (headers, names) => headers.filter(([name]) => !names.inc
 export function redirected({ method, url, headers, body }, status, target) {
   const kept = target.origin === new URL(url).origin ? headers : without(headers, CREDENTIALS);
   const next = { method, url: target.href.split('#')[0], headers: kept, body };
-  const becomesGet = status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST';
+  const becomesGet =
+    status === 303 ? !['GET', 'HEAD'].includes(method) : status < 303 && method === 'POST';
   return becomesGet
     ? { ...next, method: 'GET', headers: without(kept, BODY_HEADERS), body: new Uint8Array() }
     : next;
