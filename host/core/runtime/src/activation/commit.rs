@@ -277,10 +277,7 @@ impl Commit<'_> {
             _ if is_undone => 0,
             _ if is_conflict => conflicts.pause_ns(self.system.salt()[0]),
             Some(ms) => ms * 1_000_000,
-            None => backoff_ns(
-                run.status,
-                subject.attempt.saturating_sub(conflicts.attempts),
-            ),
+            None => backoff_ns(run.status, conflicts.subtracted_from(subject.attempt)),
         };
         if run.status != EndStatus::Done {
             tracing::warn!(target: "manes_runtime::activation", agent = subject.agent, flow = %subject.flow.short(), status = run.status.name(), "{}", run.message.escape_debug());

@@ -34,6 +34,11 @@ impl Conflicts {
         self.attempts < CONFLICTS_MAX
     }
 
+    /// The number that attempt number `attempt` would have without these conflicts.
+    pub(crate) const fn subtracted_from(self, attempt: u64) -> u64 {
+        attempt.saturating_sub(self.attempts)
+    }
+
     /// The pause before the next attempt. It is random, so that attempts which change the same entry do not meet again.
     pub(crate) fn pause_ns(self, random: u8) -> u64 {
         u64::from(random) * (self.attempts + 1) * PAUSE_NS
@@ -55,6 +60,7 @@ mod tests {
             });
         }
         assert_eq!(conflicts.attempts, 50);
+        assert_eq!(conflicts.subtracted_from(101), 51);
         conflicts.learn(&Envelope::new(RecordKind::Retry, 0));
         assert!(conflicts.allow_another());
     }

@@ -43,10 +43,11 @@ pub(super) fn close(
     let own = context.ledger.read_each(&work.calls)?;
     let earlier = context.ledger.read_each(&work.earlier)?;
     let uncounted = UncountedAttempts::of(earlier.iter().chain(&own), work.attempt);
+    let attempt = uncounted.conflicts.subtracted_from(work.attempt);
     // An attempt that has stopped its host again and again without progress counts.
     let counted = match work.resumed < RESUMES_MAX {
         true => uncounted.counted(work.attempt, status),
-        false => work.attempt,
+        false => attempt,
     };
     for call in own {
         match call.envelope.kind() {
@@ -82,7 +83,7 @@ pub(super) fn close(
         calls: Some(calls),
         next_step: (next_step != NextStep::Finished).then(|| next_step.number()),
         not_before_ns: (next_step == NextStep::Retry)
-            .then(|| now.saturating_add(backoff_ns(status, work.attempt))),
+            .then(|| now.saturating_add(backoff_ns(status, attempt))),
         ..end(&start.envelope, start.leaf, status, now)
     };
     let message = match status {
