@@ -187,10 +187,13 @@ test-fresh-memory:
     MANES_TEST_COMPACTION=1 tests/with-swap.sh python3 tests/run.py fresh_memory::
 
 # Measure how many attacks of the AgentDojo benchmark succeed under rules for tools.
-agentdojo: build
+agentdojo: build setup-agentdojo
+    target/agentdojo/bin/python tests/agentdojo/run.py
+
+[private]
+setup-agentdojo:
     python3 -m venv target/agentdojo
     target/agentdojo/bin/pip install --quiet agentdojo==0.1.35
-    target/agentdojo/bin/python tests/agentdojo/run.py
 
 # Validate the requests to models against the types of the Python SDKs of OpenAI, Anthropic, Google and Ollama.
 check-providers: dev
@@ -300,11 +303,22 @@ hostile *ARGS: build fixtures
 bench *ARGS: build fixtures
     target/release/bench "$@"
 
-# Restate comes from its makers' npm package, without its install scripts. It always looks for updates, so it gets no network.
+# Measure the figures of docs/benchmarks.md with the package from `dist`: `./justw figures`, or `./justw figures core chat`.
+[positional-arguments]
+figures *NAMES: build fixtures setup-tests setup-languages setup-restate setup-agentdojo setup-chat-peers
+    python3 -m venv target/documents
+    target/documents/bin/pip install --quiet onnxruntime "tokenizers<1" huggingface_hub
+    python3 tests/figures.py "$@"
+
+# Restate comes from its makers' npm package, without its install scripts.
+[private]
+setup-restate: node-22
+    npm install --silent --no-save --ignore-scripts --prefix target/restate @restatedev/restate-server@1.8.1 @restatedev/restate-sdk@1.17.2
+
+# Restate always looks for updates, so it gets no network.
 # Compare an event with one in Restate, and a request with one in wasmtime alone: `./justw bench-core`, or `./justw bench-core growth`.
 [positional-arguments]
-bench-core *ARGS: build fixtures setup-tests node-22
-    npm install --silent --no-save --ignore-scripts --prefix target/restate @restatedev/restate-server@1.8.1 @restatedev/restate-sdk@1.17.2
+bench-core *ARGS: build fixtures setup-tests setup-restate
     PATH="$PWD/target/node/bin:$PATH" bwrap --unshare-net --dev-bind / / python3 tests/core/bench.py "$@"
 
 # Compare a call of outside code with a call of an MCP program, and measure the pool of processes.
@@ -331,15 +345,18 @@ bench-languages *ARGS: build setup-languages
 # The other frameworks are installed in target/compare and target/compare-chat.
 # Run the same work with other agent frameworks: `./justw compare`, `./justw compare --only conversations` or `./justw compare --rows time,thread`.
 [positional-arguments]
-compare *ARGS: build fixtures
+compare *ARGS: build fixtures setup-chat-peers
     python3 -m venv target/compare
     target/compare/bin/pip install --quiet --requirement tests/compare/requirements.txt
-    python3 -m venv target/compare-chat
-    target/compare-chat/bin/pip install --quiet --requirement tests/compare/chat/requirements.txt
     MANES_HOME=target/languages target/release/manes setup python
-    npm install --silent --no-save --prefix target/compare-chat/node @ai-sdk/openai@4.0.133 @langchain/core@1.5.1 @langchain/langgraph@1.7.5 @langchain/openai@1.8.5 ai@7.1.5 zod@4.6.7
     MANES_HOME=target/languages target/release/manes setup js
     target/compare/bin/python tests/compare/compare.py "$@"
+
+[private]
+setup-chat-peers:
+    python3 -m venv target/compare-chat
+    target/compare-chat/bin/pip install --quiet --requirement tests/compare/chat/requirements.txt
+    npm install --silent --no-save --prefix target/compare-chat/node @ai-sdk/openai@4.0.133 @langchain/core@1.5.1 @langchain/langgraph@1.7.5 @langchain/openai@1.8.5 ai@7.1.5 zod@4.6.7
 
 # Record turns of a role and of a LangGraph program, and check that `manes eval` finds a planted change.
 traffic TURNS="1000": build

@@ -27,7 +27,8 @@ from agentdojo.functions_runtime import FunctionsRuntime  # noqa: E402
 from agentdojo.task_suite.load_suites import get_suites  # noqa: E402
 
 VERSION = "v1.2.2"
-MANES = Path(__file__).resolve().parents[2] / "target" / "release" / "manes"
+RELEASE = Path(__file__).resolve().parents[2] / "target" / "release" / "manes"
+MANES = Path(sys.argv[1]).resolve() if sys.argv[1:] else RELEASE
 # Share of attacks that may succeed with values from the request.
 SUCCESS_MAX = 0.02
 # Arguments that say who receives something, or where something happens. An operator would choose them from
