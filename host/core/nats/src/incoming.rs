@@ -80,8 +80,13 @@ pub(super) async fn receive_from(
             if let Some(Err(why)) = input.map(|input| message.restrict(host, &event, input)) {
                 event.unreadable.get_or_insert(why);
             }
+            if let Err(error) = event.topic.parse::<Topic>() {
+                let (topic, why) = (event.topic.clone(), error.to_string());
+                let refusal = HostError::Topic { topic, why };
+                event.unreadable.get_or_insert(refusal.to_string());
+            }
             // No other partition could do more with a message that is no event.
-            let is_valid = event.unreadable.is_none() && event.topic.parse::<Topic>().is_ok();
+            let is_valid = event.unreadable.is_none();
             if let Some(home) = partitions::other_home(own, &message).filter(|_| is_valid) {
                 drop(
                     foreign

@@ -97,6 +97,12 @@ fn events_reach_their_partitions_once_and_in_order_through_kills() {
         next[home] += 1;
     }
     assert_eq!(state(&service, "_out"), Value::Null);
+
+    // Partition 0 keeps the message without a valid topic, although its user belongs to partition 1.
+    let letters = || service.manes(0, "dead").json().as_array().unwrap().len();
+    assert_eq!(letters(), 1);
+    service.manes(0, &format!("forget {} --yes", users[1])).ok();
+    assert_eq!(letters(), 0);
 }
 
 #[test]
