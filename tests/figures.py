@@ -39,7 +39,10 @@ BENCHMARKS = {
     """,
     "outside": 'target/clients/bin/python tests/outside/bench.py "$MANES"',
     "workspaces": 'python3 tests/workspace/bench.py "$MANES"',
-    "documents": 'for work in quality 10000; do target/documents/bin/python tests/documents/bench.py "$MANES" $work; done',
+    "documents": """
+        target/documents/bin/python tests/documents/bench.py "$MANES" quality
+        target/documents/bin/python tests/documents/bench.py "$MANES" 10000
+    """,
     "search": '"$PROGRAMS/bench" --search 100000',
     "hosts": """
         python3 tests/cluster/bench.py "$MANES" --only agents served takeover
