@@ -66,7 +66,7 @@ fn events_reach_their_partitions_once_and_in_order_through_kills() {
     };
     // A partition that has never run holds up nobody.
     send_all(0);
-    await_messages(&service, "~0_out", 100);
+    await_messages(&service, "~0_out", 101);
     await_messages(&service, "_in", 0);
     service.start(1);
     for (killed, first) in [(0, 100), (1, 200)] {
@@ -78,9 +78,11 @@ fn events_reach_their_partitions_once_and_in_order_through_kills() {
         service.kill(killed);
         service.start(killed);
     }
-    for (stream, count) in [("_in", 0), ("~1_in", 0), ("~0_out", 300), ("~1_out", 300)] {
+    for (stream, count) in [("_in", 0), ("~1_in", 0), ("~0_out", 301), ("~1_out", 300)] {
         await_messages(&service, stream, count);
     }
+    let letter = out.message().subject;
+    assert!(letter.starts_with("manes.shop.out.refused.x"), "{letter}");
     let mut next = [0, 0];
     while next != [300, 300] {
         let message = out.message();
