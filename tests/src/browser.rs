@@ -9,6 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 const PROGRAMS: [&str; 4] = [
@@ -17,8 +18,8 @@ const PROGRAMS: [&str; 4] = [
     "google-chrome",
     "google-chrome-stable",
 ];
-/// Number of checks for an expected state of a page within [`WAIT_TIMEOUT`].
-const CHECKS: u32 = 20_000;
+/// The pause between two checks for an expected state of a page.
+const CHECK_INTERVAL: Duration = Duration::from_millis(30);
 
 /// The shift key, as a modifier of [`Browser::key`].
 pub const SHIFT: u64 = 8;
@@ -169,15 +170,19 @@ impl Browser {
     }
 
     /// Waits until an expression is true. The page may load anew meanwhile, which makes a check fail.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the deadline of a wait for another process"
+    )]
     pub fn until(&mut self, expression: &str) {
         let check = json!({ "expression": format!("Boolean({expression})") });
-        let mut reply = Value::Null;
-        for _ in 0..CHECKS {
+        let (mut reply, start) = (Value::Null, Instant::now());
+        while start.elapsed() < WAIT_TIMEOUT {
             reply = self.exchange("Runtime.evaluate", check.clone());
             if reply["result"]["result"]["value"] == true {
                 return;
             }
-            std::thread::sleep(WAIT_TIMEOUT / CHECKS);
+            std::thread::sleep(CHECK_INTERVAL);
         }
         let page = self.text("body");
         let console = self.console();
