@@ -338,6 +338,8 @@ fn the_dashboard_shows_all_partitions_and_names_a_missing_one() {
         &format!("http://{}/flows", shop.door.address),
         &shop.door.token,
     );
+    // The page reads the newest flows again when its stream opens, which would undo an earlier click.
+    browser.until("performance.getEntriesByType('resource').filter(({ name }) => name.endsWith('flows?last=100')).length >= 2");
     browser.click("Show older");
     browser.until("document.querySelectorAll('.flows a').length == 103");
     shop.service.kill(1);
