@@ -31,7 +31,9 @@ MINUTES = 60
 RECIPES_MINUTES = 180
 # nextest gives its tests ten seconds to end.
 GRACE_S = 15
+POLL_S = 0.05
 SHOWN_LINES = 60
+INTERRUPTIONS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 @dataclass(frozen=True)
@@ -134,26 +136,47 @@ def state(part: Part, last: Pass | None) -> str:
     return "passed" if last and last["code"] == code(part) else "due"
 
 
+@contextlib.contextmanager
+def deferred_interruptions() -> Iterator[list[int]]:
+    """Collects the signals that interrupt this script, and raises `KeyboardInterrupt` only at the end.
+
+    Inside `Popen.poll` or `Popen.wait`, that exception can leave a lock held, and the next `wait` then never returns.
+    """
+    received: list[int] = []
+    handlers = {each: signal.signal(each, lambda number, _: received.append(number)) for each in INTERRUPTIONS}
+    try:
+        yield received
+    finally:
+        for each, handler in handlers.items():
+            signal.signal(each, handler)
+    if received:
+        raise KeyboardInterrupt
+
+
+def end_group(process: subprocess.Popen[bytes]) -> None:
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGTERM)
+        deadline = time.monotonic() + GRACE_S
+        while time.monotonic() < deadline:
+            process.poll()
+            os.killpg(process.pid, 0)
+            time.sleep(POLL_S)
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
+
+
 def failure(command: str, log: Path, minutes: float) -> str | None:
     """Says why a command has failed. It leaves no process of its group behind, also when this script is interrupted."""
-    with log.open("wb") as file:
+    with deferred_interruptions() as received, log.open("wb") as file:
         shell = ["bash", "-euo", "pipefail", "-c", command]
         process = subprocess.Popen(shell, stdin=subprocess.DEVNULL, stdout=file, stderr=file, start_new_session=True)
-    try:
-        status = process.wait(60 * minutes)
-        return f"exit code {status}" if status else None
-    except subprocess.TimeoutExpired:
+        deadline = time.monotonic() + 60 * minutes
+        while (status := process.poll()) is None and not received and time.monotonic() < deadline:
+            time.sleep(POLL_S)
+        end_group(process)
+    if status is None:
         return f"it has not ended within {minutes} minutes"
-    finally:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGTERM)
-            deadline = time.monotonic() + GRACE_S
-            while time.monotonic() < deadline:
-                process.poll()
-                os.killpg(process.pid, 0)
-                time.sleep(0.05)
-            os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
+    return f"exit code {status}" if status else None
 
 
 def run(part: Part, prepared: set[str]) -> None:
@@ -223,7 +246,7 @@ def main() -> None:
     mode.add_argument("--again", action="store_true", help="also run the parts that have passed on this code")
     arguments = parser.parse_intermixed_args()
     parts = chosen(all_parts(), arguments.names)
-    for interruption in (signal.SIGTERM, signal.SIGHUP):
+    for interruption in INTERRUPTIONS:
         signal.signal(interruption, signal.default_int_handler)
     try:
         if not arguments.status:

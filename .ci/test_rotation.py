@@ -1,8 +1,6 @@
 """`rotation.py` counts a part as passed only if it has ended well on the code of the checkout."""
 
 import json
-import os
-import signal
 import subprocess
 import sys
 import tempfile
@@ -55,6 +53,19 @@ class Rotation(unittest.TestCase):
         self.output = ran.stdout
         self.assertEqual(ran.returncode, code, ran.stdout)
         return (self.root / "target/ran").read_text().split()
+
+    def interrupt_at(self, *files):
+        """Sends the script a signal as soon as each file exists. Returns its output."""
+        process = self.enterContext(subprocess.Popen([*COMMAND, "soak"], cwd=self.root, stdout=subprocess.PIPE))
+        self.addCleanup(process.kill)
+        deadline = time.monotonic() + PATIENCE_S
+        for file in files:
+            while not (self.root / file).exists() and time.monotonic() < deadline:
+                time.sleep(0.02)
+            process.terminate()
+        output, _ = process.communicate(timeout=PATIENCE_S)
+        self.assertEqual(process.returncode, 130)
+        return output.decode()
 
     def assert_has_ended(self, file):
         stat = Path(f"/proc/{int((self.root / file).read_text())}/stat")
@@ -132,15 +143,14 @@ class Rotation(unittest.TestCase):
     def test_an_interrupted_run_continues_with_the_part_that_it_has_stopped(self):
         hang = "sleep 600 & echo $! > target/new; mv target/new target/pid; wait"
         self.parts(a="true", b=f"test -e target/pid || {{ {hang}; }}")
-        with subprocess.Popen([*COMMAND, "soak"], cwd=self.root, stdout=subprocess.PIPE, text=True) as process:
-            deadline = time.monotonic() + PATIENCE_S
-            while not (self.root / "target/pid").exists() and time.monotonic() < deadline:
-                time.sleep(0.02)
-            os.kill(process.pid, signal.SIGTERM)
-            self.assertRegex(process.stdout.read(), r"(?m)^soak/b +never +due$")
-        self.assertEqual(process.returncode, 130)
+        self.assertRegex(self.interrupt_at("target/pid"), r"(?m)^soak/b +never +due$")
         self.assert_has_ended("target/pid")
         self.assertEqual(self.rotate("soak"), ["b"])
+
+    def test_a_second_signal_does_not_cut_the_cleanup_short(self):
+        self.parts(a='trap "touch target/ending; sleep 1; touch target/ended" EXIT; touch target/begun; sleep 600')
+        self.interrupt_at("target/begun", "target/ending")
+        self.assertTrue((self.root / "target/ended").exists())
 
     def test_a_result_does_not_count_if_the_code_changes_meanwhile(self):
         self.parts(a="echo new > lib.rs")
