@@ -409,12 +409,14 @@ impl<'de> Visitor<'de> for HttpGrantVisitor {
 /// The narrowest grant for a request. It covers the path of the request and all paths below it.
 pub(super) fn suggestion(method: &str, scheme: &str, host: &str, port: u16, path: &str) -> String {
     let path = path.split('?').next().unwrap_or_default();
-    // A grant cannot contain `*` in its path, so the suggestion covers the folder above.
+    // A grant cannot contain `*` in its path, so the suggestion covers the folder above, or else the whole server.
     let path = match path.split_once('*') {
         Some((plain, _)) => plain
-            .rsplit_once('/')
-            .map_or("/".to_owned(), |(above, _)| format!("{above}/")),
-        None => path.to_owned(),
+            .rfind('/')
+            .map(|slash| &plain[..=slash])
+            .filter(|above| is_under(path, above))
+            .unwrap_or("/"),
+        None => path,
     };
     // A grant without a scheme would cover both schemes.
     let origin = origin_with_scheme(scheme, host, port);
@@ -608,7 +610,7 @@ mod tests {
             method in "(GET|POST|M-SEARCH)",
             scheme in "https?",
             authority in "([a-z]{1,5}\\.[a-z]{2,3}|10\\.0\\.0\\.[1-9]|\\[fd00::[1-9]\\])(:[1-9][0-9]{0,3})?",
-            path in "(/[a-zA-Z*%20:;@=-]{0,6}){0,4}(\\?[a-z*]{0,4})?",
+            path in "(/([a-zA-Z%20:;@=-]{1,2}|\\*|%2F){0,3}){0,4}(\\?[a-z*]{0,4})?",
         ) {
             let facts = request_facts(&method, Some(&scheme), Some(&authority), Some(&path));
             if let CallFacts::Http { method, scheme, host, port, path, .. } = &facts {
