@@ -351,6 +351,10 @@ impl Run {
                 .push(format!("restore {} of {end}", sequence - 1));
             return self.server.restore(sequence - 1);
         }
+        // After a restore, the log can end before that message. The fault would then destroy a later repair.
+        if sequence > end {
+            return;
+        }
         self.steps
             .push(format!("{damage:?} at {sequence} of {end} on {replicas:?}"));
         replicas.for_each(|replica| self.server.damage(replica, sequence, damage));
