@@ -304,6 +304,7 @@ async fn start(
         manifest.clone(),
         prepared
             .with_own(own)
+            .with_takeover(!is_command)
             .with_providers(providers)
             .with_supplied(services().all()),
     )

@@ -218,7 +218,8 @@ impl Cluster {
             .prepared
             .clone()
             .with_supplied(crate::with_models(process.services.clone()))
-            .with_providers(process.providers.clone());
+            .with_providers(process.providers.clone())
+            .with_takeover(true);
         let host = process.runtime.block_on(async {
             let system = process.system.clone();
             let ledger = self.server.lead(

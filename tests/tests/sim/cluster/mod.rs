@@ -13,8 +13,6 @@
 //! - They do not count for the limit of their endpoint, which may still be working on them.
 //!
 //! A finished call counts as open until the ledger can contain its outcome, which takes longer while a new leader waits for a worker.
-//!
-//! A cancelled call also counts with the amounts in its intent if its host was paused, and the model has answered meanwhile.
 
 mod hosts;
 mod outside;

@@ -38,6 +38,7 @@ pub(super) struct Call {
     process: usize,
     began_ms: u64,
     ended_ms: Option<u64>,
+    is_answered: bool,
     tokens: u64,
     /// The number of open calls at its endpoint when it began, with itself.
     pub(super) at_once: usize,
@@ -108,11 +109,11 @@ impl History {
                     latest.insert((&call.name, &call.label), earlier);
                 }
             }
-            let has_ended_asleep = call
-                .ended_ms
-                .is_some_and(|ended| self.wakings.contains(&(call.process, ended)));
-            let has_missed_cancel = has_ended_asleep && cancelled.contains(&call.label);
-            tokens += if self.is_lost(call) || has_missed_cancel {
+            ensure!(
+                !(call.is_answered && cancelled.contains(&call.label)) || self.is_lost(call),
+                "a cancellation has discarded the answer to {call:?}"
+            );
+            tokens += if self.is_lost(call) {
                 call.tokens.min(NEEDED)
             } else {
                 call.tokens
@@ -221,6 +222,7 @@ impl Instance {
                 process: self.process,
                 began_ms: history.now_ms,
                 ended_ms: None,
+                is_answered: false,
                 tokens: tokens.min(NEEDED),
                 at_once: 0,
             };
@@ -238,7 +240,8 @@ impl Instance {
             )
         };
         tokio::time::sleep(Duration::from_millis(50 + seed.below(1_200) as u64)).await;
-        self.outside.history().calls[open.1].tokens = tokens;
+        let call = &mut self.outside.history().calls[open.1];
+        (call.is_answered, call.tokens) = (true, tokens);
     }
 }
 

@@ -188,6 +188,7 @@ pub struct PreparedManifest {
     pub(super) stubbed_tools: Catalog,
     /// Folders of the host itself, which no agent may be granted.
     pub(super) own: ProtectedFolders,
+    pub(super) takes_over: bool,
 }
 
 /// A component and the bytes from which it was compiled.
@@ -251,6 +252,13 @@ impl PreparedManifest {
     #[must_use]
     pub fn with_own(mut self, own: ProtectedFolders) -> Self {
         self.own = own;
+        self
+    }
+
+    /// Says whether the host will begin with [`Host::take_over`](super::Host::take_over).
+    #[must_use]
+    pub const fn with_takeover(mut self, takes_over: bool) -> Self {
+        self.takes_over = takes_over;
         self
     }
 

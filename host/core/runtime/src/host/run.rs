@@ -178,7 +178,11 @@ impl Host {
             workers,
             task,
             crowded,
-        } = router::start(context.clone(), manifest.results.clone())?;
+        } = router::start(
+            context.clone(),
+            manifest.results.clone(),
+            prepared.takes_over,
+        )?;
         let behaviors = Behaviors::new(context.ledger.clone(), context.memory.clone());
         let behaviors = Arc::new(behaviors);
         let own = &prepared.own;

@@ -76,6 +76,8 @@ struct Router {
     lacks_memory: bool,
     /// False until everything is deployed. Nothing is dispatched before.
     begun: bool,
+    /// True if workers may offer the open attempts before that. A cancellation then closes none without their records.
+    takes_over: bool,
     /// Position of the first record that this host wrote.
     past: u64,
     /// True if this host is about to stop, and gives new attempts only to workers.
@@ -219,7 +221,11 @@ struct QueuePiece {
 ///
 /// # Errors
 /// The ledger cannot be read or appended to.
-pub fn start(context: HostContext, results: Vec<Pattern>) -> Result<RouterHandle, RouterError> {
+pub fn start(
+    context: HostContext,
+    results: Vec<Pattern>,
+    takes_over: bool,
+) -> Result<RouterHandle, RouterError> {
     let mut state = RouterSnapshot::read_at_start(&context.ledger)?.into_state();
     let open = state.begin().map_err(RouterError::Backlog)?;
     state.results = results;
@@ -247,6 +253,7 @@ pub fn start(context: HostContext, results: Vec<Pattern>) -> Result<RouterHandle
         notes: notes.clone(),
         running: 0,
         begun: false,
+        takes_over,
         past,
         hands_over: false,
         handed_over: None,

@@ -265,7 +265,8 @@ impl Router {
             return Ok(());
         };
         let cancelled = self.state.is_cancelled(&work.flow, work.task);
-        if let Some(deployment) = self.may_resume(&work) {
+        let may_resume = work.resumed < RESUMES_MAX && !cancelled;
+        if may_resume && let Some(deployment) = self.continuing_deployment(&work) {
             tracing::info!(agent = work.agent, "resuming an open attempt");
             self.spawn(work, deployment, place, false);
             return Ok(());
@@ -288,10 +289,9 @@ impl Router {
 
     /// Returns the deployment with which an open attempt started, if the attempt can be resumed
     /// under it.
-    pub(super) fn may_resume(&self, work: &OpenActivation) -> Option<Arc<Deployment>> {
-        let free = work.resumed < RESUMES_MAX && !self.state.is_cancelled(&work.flow, work.task);
+    pub(super) fn continuing_deployment(&self, work: &OpenActivation) -> Option<Arc<Deployment>> {
         let agent = self.state.agents.get(&work.agent);
-        let agent = agent.filter(|agent| agent.is_active && free)?;
+        let agent = agent.filter(|agent| agent.is_active)?;
         let pinned = self.prepared.get(&work.deployment)?;
         if agent.deployment == work.deployment {
             return Some(pinned.clone());

@@ -56,6 +56,9 @@ impl Router {
 
     /// Closes the remaining work of cancelled flows.
     pub(super) fn sweep(&mut self) -> Result<(), RouterError> {
+        if self.takes_over && !self.begun {
+            return Ok(());
+        }
         let mut records = Vec::new();
         for id in self.state.sweep() {
             records.extend(self.cancel(id)?);

@@ -1,7 +1,7 @@
 //! Follows the workers of this host, and adopts the attempts that they bring along.
 
 use super::Router;
-use crate::activation::open_activations::{ActivationPhase, OpenActivation};
+use crate::activation::open_activations::ActivationPhase;
 use crate::activation::{AttemptOrder, Executed};
 use crate::router::command::RouterError;
 use crate::router::placement::{AttemptPlace, RemoteAttempt};
@@ -83,22 +83,27 @@ impl Router {
                 _ => false,
             };
             if let Some(work) = self.state.works.get(&id.activation)
-&& work.attempt == id.number && has_no_host(work.phase)
+                && work.attempt == id.number && has_no_host(work.phase)
                 && let Some(last) = work
                     .last_record(&*self.context.ledger)?
                     .filter(|last| ends.contains(&Some(*last)))
                 // It keeps its instance, so the limit on resumptions does not apply.
-&& let Some(deployment) = self.may_resume(&OpenActivation { resumed: 0, ..work.clone() })
-&& let Some(work) = self.state.works.get_mut(&id.activation)
+                && let Some(deployment) = self.continuing_deployment(work)
+                && let Some(work) = self.state.works.get_mut(&id.activation)
             {
                 work.phase = ActivationPhase::Running;
                 let work = work.clone();
+                let is_cancelled = self.state.is_cancelled(&work.flow, work.task);
                 uncounted.remove(&id.activation);
                 if counted.remove(&id) {
                     self.attempt_ended(&id.activation, id.number, &work.agent, Ok(()))?;
                 }
                 let order = self.order(work, deployment, AttemptPlace::Worker(worker), false);
                 self.workers.adopt(worker, ticket, &order);
+                // Only the worker knows how its calls have ended, so the attempt closes itself.
+                if is_cancelled {
+                    self.workers.cancel(id);
+                }
                 adopted.insert(ticket, (order, last));
             }
         }
