@@ -95,6 +95,9 @@ impl Ledger for PausableLedger {
     fn is_stuck(&self) -> bool {
         self.inner.is_stuck()
     }
+    fn is_current(&self) -> BoxFuture<'_, bool> {
+        self.inner.is_current()
+    }
     fn id(&self) -> LedgerId {
         self.inner.id()
     }

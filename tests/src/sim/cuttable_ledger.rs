@@ -98,6 +98,9 @@ impl Ledger for CuttableLedger {
     fn is_stuck(&self) -> bool {
         self.inner.is_stuck()
     }
+    fn is_current(&self) -> BoxFuture<'_, bool> {
+        self.inner.is_current()
+    }
     fn id(&self) -> LedgerId {
         self.inner.id()
     }

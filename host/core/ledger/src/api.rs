@@ -210,6 +210,10 @@ pub trait Ledger: RecordSink {
     /// several hosts share is not available.
     fn is_stuck(&self) -> bool;
 
+    /// True if no other host had added a record when this was called. A host that shares its ledger asks the log, because it can
+    /// have a successor without knowing. False if the log does not confirm it soon.
+    fn is_current(&self) -> BoxFuture<'_, bool>;
+
     /// The reason why the ledger accepts no more appends: the first failure, or that it was closed.
     fn stop_reason(&self) -> LedgerError;
 

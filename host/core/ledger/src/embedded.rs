@@ -37,6 +37,8 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 const LARGE_BATCH_BYTES: u64 = 64 << 10;
 /// The time for which the writer sleeps on after [`Ledger::append_patiently`].
 const PATIENCE: Duration = Duration::from_millis(1);
+/// The time for which [`Ledger::is_current`] waits for the shared log.
+const CONFIRMATION_MAX: Duration = Duration::from_secs(5);
 
 /// A ledger in a folder.
 #[derive(Debug)]
@@ -361,6 +363,17 @@ impl Ledger for EmbeddedLedger {
 
     fn is_stuck(&self) -> bool {
         self.store.stuck.load(Ordering::Relaxed)
+    }
+
+    fn is_current(&self) -> BoxFuture<'_, bool> {
+        if self.log.is_none() || self.is_stuck() {
+            return Box::pin(std::future::ready(self.log.is_none()));
+        }
+        let confirmed = self.ask(WriterMessage::ConfirmLead);
+        Box::pin(async {
+            let confirmed = tokio::time::timeout(CONFIRMATION_MAX, confirmed).await;
+            matches!(confirmed, Ok(Ok(())))
+        })
     }
 
     fn read(&self, from: u64, max: usize) -> Result<Vec<Entry>, LedgerError> {

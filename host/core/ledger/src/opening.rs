@@ -625,6 +625,7 @@ impl LedgerOpener {
             waiting: VecDeque::new(),
             room_checked_ns: 0,
             log_checked_ns: 0,
+            unconfirmed: Vec::new(),
             appended_ns: 0,
             frees_when_quiet: false,
             pace: BlockPace::default(),

@@ -46,6 +46,8 @@ pub(super) const SNAPSHOT_EVERY_BYTES: u64 = 32 << 20;
 const ROOM_EVERY: Duration = Duration::from_millis(500);
 /// How often a host that has nothing to write checks whether it still leads a shared ledger.
 const CHECK_LOG_EVERY: Duration = Duration::from_secs(1);
+/// The same while callers wait for that. A check delays the next block, so they must not cause one each.
+const CONFIRM_LEAD_EVERY: Duration = Duration::from_millis(100);
 /// A ledger without an append for this time frees its caches. The readers of a busier one would decode the same blocks again.
 const QUIET: Duration = Duration::from_millis(100);
 /// Messages to the writer, in order. The queue is unbounded: a sender either waits for an answer,
@@ -64,6 +66,8 @@ pub(super) enum WriterMessage {
     Keys(KeyChange, ReplySender<PublicKey>),
     /// Return the keys of the other hosts.
     OtherHosts(ReplySender<Vec<PublicKey>>),
+    /// Answer when the shared log next shows that this host leads.
+    ConfirmLead(ReplySender<()>),
     /// Begin a new segment, if this one is the last.
     EndSegment(u32, ReplySender<()>),
     /// Record that bodies will be erased.
@@ -119,6 +123,8 @@ pub(super) struct LedgerWriter {
     pub(super) room_checked_ns: u64,
     /// When the shared log was last checked, on the monotonic clock.
     pub(super) log_checked_ns: u64,
+    /// The callers that wait for the shared log's next answer.
+    pub(super) unconfirmed: Vec<ReplySender<()>>,
     pub(super) appended_ns: u64,
     /// True if the caches are freed as soon as the ledger is [`QUIET`].
     pub(super) frees_when_quiet: bool,
@@ -188,7 +194,7 @@ impl LedgerWriter {
         match message {
             WriterMessage::Append(first) => {
                 let is_placed = first.placed.is_some();
-                let group = gather(first, messages, next);
+                let group = gather(first, messages, next, &mut self.unconfirmed);
                 let flows = group.iter().filter_map(|batch| {
                     let last = batch.records.last()?.decoded()?;
                     Some((
@@ -216,6 +222,7 @@ impl LedgerWriter {
                 let own = self.chain.host();
                 answer(reply, Ok(hosts.filter(|host| *host != own).collect()));
             }
+            WriterMessage::ConfirmLead(reply) => self.unconfirmed.push(reply),
             WriterMessage::EndSegment(segment, reply) => {
                 let ended = self.end_segment(segment);
                 self.finish_without_positions(1);
@@ -255,6 +262,7 @@ impl LedgerWriter {
         if self.store.health.check().is_err() {
             self.store.places.close(self.store.records());
             self.durable = None;
+            self.unconfirmed.clear();
         }
     }
 
@@ -291,10 +299,14 @@ impl LedgerWriter {
             .ok()
             .and_then(|()| self.heads.due_in(&self.chain));
         let room = (!self.waiting.is_empty()).then(|| self.rest(ROOM_EVERY, self.room_checked_ns));
+        let check_every = match self.unconfirmed.is_empty() {
+            true => CHECK_LOG_EVERY,
+            false => CONFIRM_LEAD_EVERY,
+        };
         let log = self
             .log
             .as_ref()
-            .map(|_| self.rest(CHECK_LOG_EVERY, self.log_checked_ns));
+            .map(|_| self.rest(check_every, self.log_checked_ns));
         let quiet = self
             .frees_when_quiet
             .then(|| self.rest(QUIET, self.appended_ns));
@@ -601,6 +613,7 @@ impl LedgerWriter {
         if let Some(shared) = &mut self.log {
             shared.end = self.chain.verifier().end();
         }
+        self.answer_unconfirmed(true);
         Ok(())
     }
 
@@ -608,6 +621,7 @@ impl LedgerWriter {
     fn check_log(&mut self) {
         self.log_checked_ns = self.clock.monotonic_ns();
         let is_closing = self.store.closing.load(Ordering::Relaxed);
+        let mut leads = false;
         // A batch that waits for room on the disk also makes the ledger stuck.
         if let Some(shared) = &self.log
             && self.waiting.is_empty()
@@ -615,7 +629,16 @@ impl LedgerWriter {
             && self.store.health.check().is_ok()
         {
             // A failure makes the ledger unhealthy, and the caller notifies its readers.
-            let _ = self.is_available(shared.log.check(NextBlock(&shared.end)));
+            let checked = self.is_available(shared.log.check(NextBlock(&shared.end)));
+            leads = matches!(checked, Ok(true));
+        }
+        self.answer_unconfirmed(leads);
+    }
+
+    /// The writer takes no message during a request to the log, so all these callers have asked before it began.
+    fn answer_unconfirmed(&mut self, leads: bool) {
+        for reply in self.unconfirmed.drain(..).filter(|_| leads) {
+            answer(reply, Ok(()));
         }
     }
 
@@ -736,6 +759,7 @@ fn gather(
     first: PendingBatch,
     messages: &mut WriterInbox,
     next: &mut Option<WriterMessage>,
+    unconfirmed: &mut Vec<ReplySender<()>>,
 ) -> Vec<PendingBatch> {
     let is_placed = first.placed.is_some();
     let mut records = first.records.len();
@@ -752,6 +776,8 @@ fn gather(
                 bytes += batch.bytes;
                 group.push(batch);
             }
+            // Any client can cause these, and must not make the blocks smaller.
+            WriterMessage::ConfirmLead(reply) => unconfirmed.push(reply),
             other => {
                 *next = Some(other);
                 break;

@@ -275,7 +275,7 @@ impl Member {
         let ledger = self.host.ledger().clone();
         let found = spawn_blocking(move || query::ids_with(&ledger, &prefix)).await;
         let found = found.map_err(unavailable)?.map_err(api_error)?.len();
-        if found == 0 && self.host.ledger().is_stuck() {
+        if found == 0 && !self.host.ledger().is_current().await {
             return Err(unavailable(format!(
                 "the leader of partition {} may lack the latest records",
                 self.peers.own.number

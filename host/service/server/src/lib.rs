@@ -8,6 +8,7 @@
 //! Clients on the network reach the same routes through the [`FrontDoor`]. Authentication is not part of the routes: see
 //! [`Principal`].
 
+mod absence;
 mod connection;
 mod dashboard;
 mod describe;

@@ -414,10 +414,12 @@ pub fn host_api_with_cases(
         ..LedgerState::new(host.ledger().clone(), folders)
     };
     let ledger_router = router(ledger_routes(), ledger.clone());
+    let absence = from_fn_with_state(host.ledger().clone(), crate::absence::confirm);
     let state = Arc::new(HostState::new(host, ledger, cases));
     finished(ledger_router.merge(router(host_routes(), state.clone())))
         .layer(from_fn_with_state(Turns::default(), turns::take))
         .merge(served::router(state))
+        .layer(absence)
 }
 
 /// The part of the API that needs only a ledger, for work on a ledger without a host.

@@ -7,7 +7,7 @@ use crate::cli::desk::{Desk, Up};
 use crate::programs::builds;
 use manes_format::ids::{PublicKey, unhex};
 use manes_runtime::proof::SignedProof;
-use manes_tests::door::DoorClient;
+use manes_tests::door::{DoorClient, DoorReply};
 use manes_tests::{TestServer, components};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -429,6 +429,34 @@ fn tokens_and_users_are_the_same_on_the_next_leader() {
     post(&revoked).json(401);
     assert_eq!(post(&kept).last().expect("an end")["text"], "hello");
     assert_eq!(turns(&second), 2);
+}
+
+#[test]
+fn a_leader_that_wakes_up_does_not_deny_a_flow_of_its_successor() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let (first, leader, second) = two_machines(&ledger, "");
+    leader.terminate();
+    let old = Up::ready(manes(&first, &ledger).args(["up", "--listen", "127.0.0.1:0"]));
+    let create = ["token", "create", "reader", "--read"];
+    let token = manes(&first, &ledger).args(create).ok().stdout;
+    let client = DoorClient::new(&old.ready, token.trim());
+    client
+        .get(&format!("/v1/flows/{}", "ab".repeat(16)))
+        .json(404);
+
+    old.signal("STOP");
+    let _new = Up::ready(manes(&second, &ledger).arg("up"));
+    let ran = run(&second, &ledger, &json!([["emit", "a.out", "hello"]])).json();
+    let path = format!("/v1/flows/{}", ran["flow"].as_str().expect("a flow"));
+    let waiting = [(); 8].map(|()| client.begin(&format!("GET {path}"), &[], ""));
+    old.signal("CONT");
+    for answer in waiting.map(DoorReply::read) {
+        assert!([200, 503].contains(&answer.status), "{}", answer.text());
+    }
+    until("the flow at the old leader's door", || {
+        (client.get(&path).status == 200).then_some(())
+    });
 }
 
 #[test]

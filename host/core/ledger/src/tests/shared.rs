@@ -224,6 +224,27 @@ async fn a_host_without_work_notices_another_leader() {
 }
 
 #[tokio::test]
+async fn a_ledger_is_current_only_while_the_log_confirms_its_lead() {
+    let log = Arc::<MemoryLog>::default();
+    let (first, second) = (Place::new(), Place::new());
+    let old = log.create(&first);
+    first.enrol(&old, log.copy(&second).key()).await;
+    assert!(old.is_current().await);
+
+    log.is_cut_off.store(true, Ordering::Relaxed);
+    assert!(!old.is_current().await);
+    log.is_cut_off.store(false, Ordering::Relaxed);
+    append(&old, 1).await.unwrap();
+    assert!(old.is_current().await);
+
+    let new = log.copy(&second).lead(log.host()).unwrap();
+    assert!(!old.is_current().await);
+    assert!(append(&old, 2).await.is_err());
+    assert!(!old.is_current().await);
+    assert!(new.is_current().await);
+}
+
+#[tokio::test]
 async fn an_unavailable_log_delays_appends_and_does_not_prevent_closing() {
     let log = Arc::<MemoryLog>::default();
     let place = Place::new();

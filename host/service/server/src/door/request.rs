@@ -71,13 +71,7 @@ impl Entrance {
                 while let Some(Ok(_)) = body.frame().await {}
             }));
         }
-        let response = finish(uri.path(), answered);
-        // A leader that is cut off does not know the flows of its successor, and a client would give them up.
-        if response.status() == http::StatusCode::NOT_FOUND && self.host.ledger().is_stuck() {
-            let why = "this host cannot write the ledger, and may lack its latest records; repeat the request";
-            return finish(uri.path(), Err(RouteError::new(ErrorCode::Stopping, why)));
-        }
-        response
+        finish(uri.path(), answered)
     }
 
     async fn of_stranger(&self, mut head: Parts, body: &mut Body) -> Result<Response, RouteError> {
