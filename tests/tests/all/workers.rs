@@ -5,19 +5,22 @@
 //! the leader busy, so that it gives further attempts to the worker.
 
 use crate::attempts::statuses;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use manes_engine::providers::host_providers;
 use manes_format::record::RecordKind;
-use manes_ledger::Entry;
-use manes_runtime::host::SubmissionReceipt;
+use manes_ledger::{EmbeddedLedger, Entry, LedgerOptions};
+use manes_runtime::host::{Host, PreparedManifest, SubmissionReceipt};
+use manes_runtime::manifest::Manifest;
 use manes_runtime::workers::{Worker, WorkerEnd};
+use manes_system::System;
 use manes_tests::host::engine;
 use manes_tests::running::WAIT_TIMEOUT;
 use manes_tests::{RunningHost, TestHost, TestServer, view};
 use serde_json::{Value, json};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::DuplexStream;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::sync::watch;
 
 /// Number of attempts that are enough to occupy a host.
@@ -192,4 +195,121 @@ async fn a_worker_records_like_the_leader_and_ends_its_attempts_before_it_leaves
     );
     host.stop().await?;
     Ok(())
+}
+
+/// Carries a connection, and breaks it before the first message of the leader for which `passes` is false.
+async fn relay(
+    leader: DuplexStream,
+    worker: DuplexStream,
+    passes: impl AsyncFn() -> Result<bool>,
+) -> Result<()> {
+    let ((mut from_leader, mut to_leader), (mut from_worker, mut to_worker)) =
+        (tokio::io::split(leader), tokio::io::split(worker));
+    let messages = async {
+        loop {
+            let length = from_leader.read_u32_le().await?;
+            let mut message = vec![0; length as usize];
+            from_leader.read_exact(&mut message).await?;
+            if !passes().await? {
+                return Ok(());
+            }
+            to_worker.write_u32_le(length).await?;
+            to_worker.write_all(&message).await?;
+        }
+    };
+    tokio::select! {
+        ended = messages => ended,
+        copied = tokio::io::copy(&mut from_worker, &mut to_leader) => Ok(copied.map(drop)?),
+    }
+}
+
+/// Lets a worker work until the connection breaks.
+async fn connect(
+    host: &RunningHost,
+    worker: &Arc<Worker>,
+    passes: impl AsyncFn() -> Result<bool>,
+) -> Result<()> {
+    let ((leader, near), (far, own)) = (streams(), streams());
+    let relayed = relay(near, far, passes);
+    let (led, relayed, _) = tokio::join!(host.host.lead_worker(leader), relayed, worker.work(own));
+    led?;
+    relayed
+}
+
+#[tokio::test]
+async fn a_worker_that_comes_back_begins_no_write_of_a_cancelled_flow() -> Result<()> {
+    let (server, bank) = (TestServer::start().await?, TestServer::start().await?);
+    let host = TestHost::script()
+        .limits("deadline_ms = 600000")
+        .line("concurrency = 64")
+        .line("hosts = \"all\"")
+        .http(&format!("GET {}/", server.authority()))
+        .http(&format!("POST {}/", bank.authority()))
+        .start_memory()
+        .await?;
+    let (worker, _leave) = worker()?;
+    // The worker gets neither the confirmation of the payment's intent, nor the cancellation.
+    let until_intent = async || {
+        let is_payment = |entry: &Entry| {
+            let rule = entry.envelope.rule.as_deref().unwrap_or_default();
+            entry.envelope.kind() == RecordKind::Intent && rule.contains(&bank.authority())
+        };
+        let entries = host.entries()?;
+        if !entries.iter().any(is_payment) {
+            return Ok(true);
+        }
+        let is_event = |entry: &&Entry| entry.envelope.kind() == RecordKind::Event;
+        let event = entries.iter().rfind(is_event).context("an event")?;
+        let flow = event.envelope.flow.context("a flow")?;
+        host.host.cancel(flow, "client/tests").await?;
+        Ok(false)
+    };
+    let submit = async {
+        let hanging = json!([["http", "GET", server.url("/hang")]]);
+        occupy(&host, &worker, &server, &hanging).await?;
+        let paying = json!([["http", "POST", bank.url("/echo")]]);
+        anyhow::Ok(host.submit("a.do", &paying).await?)
+    };
+    let ((), payment) = tokio::try_join!(connect(&host, &worker, until_intent), submit)?;
+
+    // After each message, the attempt has time to act on it.
+    let slowly = async || {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        Ok(true)
+    };
+    let flow = tokio::select! {
+        ended = connect(&host, &worker, slowly) => bail!("the connection has ended: {ended:?}"),
+        flow = host.wait_for_end(&payment) => flow?,
+    };
+    ensure!(flow.status == "cancelled", "{}", view::describe(&flow));
+    ensure!(bank.requests().is_empty(), "{:?}", bank.requests());
+    server.stop().await;
+    host.stop().await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_host_that_cannot_begin_its_takeover_still_ends_a_cancelled_attempt() -> Result<()> {
+    let (server, folder) = (TestServer::start().await?, tempfile::tempdir()?);
+    let old = host(&server).start_embedded(folder.path()).await?;
+    let hanging = json!([["fetch", server.url("/hang")]]);
+    let open = old.submit("a.do", &hanging).await?;
+    let is_intent = |entry: &Entry| entry.envelope.kind() == RecordKind::Intent;
+    old.wait_for_entry("request", is_intent).await?;
+    old.host.leave().await?;
+
+    let [ledger, home] = ["ledger", "home"].map(|name| folder.path().join(name));
+    let ledger = EmbeddedLedger::open(&ledger, &home, System::real(), LedgerOptions::default())?;
+    let manifest = Manifest::parse(&host(&server).manifest(), Path::new("/"));
+    let new = Host::start_prepared(
+        Arc::new(ledger),
+        engine().clone(),
+        System::real(),
+        manifest.map_err(anyhow::Error::msg)?,
+        PreparedManifest::default().with_takeover(true),
+    )
+    .await?;
+    new.cancel(open.flow, "client/tests").await?;
+    tokio::time::timeout(WAIT_TIMEOUT, new.flow_ended(&open)).await??;
+    Ok(new.stop().await?)
 }

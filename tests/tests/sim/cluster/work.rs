@@ -129,18 +129,21 @@ impl Work {
     pub(super) async fn submit(self, host: Arc<Host>) -> Result<()> {
         let mut jobs = self.0.subscribe();
         for number in 0.. {
-            let (job, None) = jobs.wait_for(|all| all.len() > number).await?[number] else {
-                continue;
+            let (job, known) = jobs.wait_for(|all| all.len() > number).await?[number];
+            let (flow, delay_ms) = match known {
+                // A new leader gets the cancellation before its workers are back.
+                Some(flow) => (flow, 0),
+                None => {
+                    let flow = host.submit(job.submission(number)).await?.flow;
+                    self.0.send_modify(|all| all[number].1 = Some(flow));
+                    (flow, Seed::new(number as u64).below(400) as u64)
+                }
             };
-            let flow = host.submit(job.submission(number)).await?.flow;
-            self.0.send_modify(|all| all[number].1 = Some(flow));
-            if job == Job::Cancelled {
+            // Half of these jobs are left to the next leader.
+            if job == Job::Cancelled && (known.is_some() || number % 2 == 0) {
                 let host = host.clone();
                 tokio::spawn(async move {
-                    sleep(Duration::from_millis(
-                        Seed::new(number as u64).below(400) as u64
-                    ))
-                    .await;
+                    sleep(Duration::from_millis(delay_ms)).await;
                     host.cancel(flow, "client/test").await
                 });
             }

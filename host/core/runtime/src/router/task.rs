@@ -41,6 +41,8 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Time that running attempts have to end when a host without disk space is stopped.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time in which a host that takes over usually begins. That can also take for ever, or wait for a cancelled attempt itself.
+const OFFERS_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of commands that may wait.
 const COMMANDS: usize = 256;
 
@@ -76,8 +78,8 @@ struct Router {
     lacks_memory: bool,
     /// False until everything is deployed. Nothing is dispatched before.
     begun: bool,
-    /// True if workers may offer the open attempts before that. A cancellation then closes none without their records.
-    takes_over: bool,
+    /// Until this time, the workers of the last leader may offer the open attempts, so a cancellation closes none of them.
+    offers_until: Option<tokio::time::Instant>,
     /// Position of the first record that this host wrote.
     past: u64,
     /// True if this host is about to stop, and gives new attempts only to workers.
@@ -253,7 +255,7 @@ pub fn start(
         notes: notes.clone(),
         running: 0,
         begun: false,
-        takes_over,
+        offers_until: takes_over.then(|| tokio::time::Instant::now() + OFFERS_MAX),
         past,
         hands_over: false,
         handed_over: None,
@@ -424,6 +426,8 @@ impl Router {
     fn advance(&mut self) -> Result<(), RouterError> {
         let actions = self.read()?;
         self.act(actions);
+        self.offers_until
+            .take_if(|until| self.begun || *until <= tokio::time::Instant::now());
         self.sweep()?;
         let expired = self.state.wake(self.context.system.clock.now_ns());
         self.expire(&expired);
@@ -454,7 +458,8 @@ impl Router {
     }
 
     fn until_next(&self) -> Duration {
-        if self.is_full || self.lacks_memory || self.stopping.is_some() || !self.held.is_empty() {
+        let waits = self.offers_until.is_some() || !self.held.is_empty();
+        if self.is_full || self.lacks_memory || self.stopping.is_some() || waits {
             return CHECK_INTERVAL;
         }
         let now = self.context.system.clock.now_ns();

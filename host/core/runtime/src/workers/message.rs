@@ -13,7 +13,16 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Changes with the messages, and with anything in a deployment that an older worker would not enforce.
-pub(super) const PROTOCOL: u32 = 8;
+pub(super) const PROTOCOL: u32 = 9;
+
+/// What an adopted attempt must know before it goes on.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Adoption {
+    /// True if the ledger contains its open append.
+    pub(super) has_arrived: bool,
+    /// A later message would let it begin the write whose intent has arrived.
+    pub(super) is_cancelled: bool,
+}
 
 /// One attempt of an activation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -69,8 +78,8 @@ pub(super) struct WorkerInfo {
 pub(super) enum ToWorker {
     /// The leader has another protocol or engine. This is the first variant in every version.
     Refused,
-    /// The adopted attempts, each with true if the ledger has its open append. The worker gives up all others.
-    Welcome(BTreeMap<Ticket, bool>),
+    /// The adopted attempts. The worker gives up all others.
+    Welcome(BTreeMap<Ticket, Adoption>),
     /// The ids of the other workers. If this worker takes over, it waits for their offers.
     Peers(Vec<u128>),
     Prepare(PrepareMessage),

@@ -83,6 +83,12 @@ struct RunningAttempt {
     task: AbortHandle,
 }
 
+impl RunningAttempt {
+    fn cancel(&mut self) {
+        let _may_have_ended = self.cancel.take().map(|cancel| cancel.send(()));
+    }
+}
+
 impl Drop for RunningAttempt {
     fn drop(&mut self) {
         self.link.close(self.task.clone());
@@ -258,9 +264,14 @@ impl Worker {
             state
                 .attempts
                 .retain(|ticket, _| adopted.contains_key(ticket));
-            for (ticket, has_arrived) in adopted {
-                match state.attempts.get(&ticket) {
-                    Some(running) => running.link.attach(outgoing.clone(), has_arrived),
+            for (ticket, adoption) in adopted {
+                match state.attempts.get_mut(&ticket) {
+                    Some(running) => {
+                        if adoption.is_cancelled {
+                            running.cancel();
+                        }
+                        running.link.attach(outgoing.clone(), adoption.has_arrived);
+                    }
                     None => outgoing.send(FromWorker::Attempt(ticket, AttemptMessage::Dropped)),
                 }
             }

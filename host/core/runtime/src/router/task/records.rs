@@ -56,9 +56,6 @@ impl Router {
 
     /// Closes the remaining work of cancelled flows.
     pub(super) fn sweep(&mut self) -> Result<(), RouterError> {
-        if self.takes_over && !self.begun {
-            return Ok(());
-        }
         let mut records = Vec::new();
         for id in self.state.sweep() {
             records.extend(self.cancel(id)?);
@@ -70,6 +67,11 @@ impl Router {
     /// Cancels an activation. A running attempt closes itself. Any other activation is closed by
     /// the returned records.
     pub(super) fn cancel(&mut self, id: ActivationId) -> Result<Vec<Record>, RouterError> {
+        if self.may_be_offered(&id) {
+            // The next round looks again.
+            self.state.check_cancelled(&id);
+            return Ok(Vec::new());
+        }
         let Some(work) = self.state.works.get_mut(&id) else {
             return Ok(Vec::new());
         };

@@ -1,7 +1,7 @@
 //! Follows the workers of this host, and adopts the attempts that they bring along.
 
 use super::Router;
-use crate::activation::open_activations::ActivationPhase;
+use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::activation::{AttemptOrder, Executed};
 use crate::router::command::RouterError;
 use crate::router::placement::{AttemptPlace, RemoteAttempt};
@@ -110,6 +110,16 @@ impl Router {
         self.open.retain(|id| uncounted.contains(id));
         self.left_open.retain(|(id, _)| counted.contains(id));
         Ok(adopted)
+    }
+
+    /// True if a worker of the last leader may still bring this attempt along, with the outcomes of its calls.
+    pub(super) fn may_be_offered(&self, id: &ActivationId) -> bool {
+        let has_no_host = |work: &OpenActivation| match work.phase {
+            ActivationPhase::Running => self.open.contains(id),
+            ActivationPhase::Ready => work.start.is_some(),
+            _ => false,
+        };
+        self.offers_until.is_some() && self.state.works.get(id).is_some_and(has_no_host)
     }
 
     /// True if the attempts on workers do not need this host any more: they have ended, or another host will take over.

@@ -4,7 +4,9 @@ use super::counterpart::{Counterpart, Route, Stay};
 use super::{RETURN_MAX, WorkerEvent, WorkerHandle, WorkerOrder, WorkerSessions, providers};
 use crate::activation::ActivationError;
 use crate::proof::{ProofError, SignedProof};
-use crate::workers::message::{AttemptMessage, FromWorker, Offer, Ticket, ToWorker, WorkerInfo};
+use crate::workers::message::{
+    Adoption, AttemptMessage, FromWorker, Offer, Ticket, ToWorker, WorkerInfo,
+};
 use crate::workers::wire::{Incoming, Outgoing};
 use futures_util::FutureExt as _;
 use std::collections::{BTreeMap, HashMap};
@@ -122,7 +124,7 @@ impl Session {
         });
         tokio::select! {
             biased;
-            () = self.sessions.begun.wait() => outgoing.send(ToWorker::Welcome(adopted)),
+            () = self.sessions.begun.wait() => self.welcome(adopted, &mut inbox, outgoing),
             () = self.sessions.events.closed() => return None,
         }
         loop {
@@ -150,7 +152,7 @@ impl Session {
         offers: Vec<Offer>,
         orders: UnboundedSender<WorkerOrder>,
         outgoing: &Outgoing<ToWorker>,
-    ) -> Option<BTreeMap<Ticket, bool>> {
+    ) -> Option<BTreeMap<Ticket, Adoption>> {
         let (adopted, answer) = oneshot::channel();
         self.tell(WorkerEvent::Joined {
             handle: WorkerHandle {
@@ -191,7 +193,11 @@ impl Session {
             };
             match Counterpart::adopt(self.route(ticket, outgoing), order, holds).await {
                 Ok(counterpart) => {
-                    adopted.insert(ticket, has_arrived);
+                    let adoption = Adoption {
+                        has_arrived,
+                        is_cancelled: false,
+                    };
+                    adopted.insert(ticket, adoption);
                     self.spawn(ticket, std::future::ready(Ok(counterpart)));
                 }
                 Err(error) => self.tell(WorkerEvent::Ended(ticket, Err(error))),
@@ -200,6 +206,28 @@ impl Session {
         }
         self.cut_off.clear();
         Some(adopted)
+    }
+
+    /// Lets the adopted attempts go on, with the cancellations among the orders so far.
+    fn welcome(
+        &mut self,
+        mut adopted: BTreeMap<Ticket, Adoption>,
+        inbox: &mut UnboundedReceiver<WorkerOrder>,
+        outgoing: &Outgoing<ToWorker>,
+    ) {
+        let mut others = Vec::new();
+        while let Ok(order) = inbox.try_recv() {
+            match order {
+                WorkerOrder::Cancel(ticket) if let Some(adoption) = adopted.get_mut(&ticket) => {
+                    adoption.is_cancelled = true;
+                }
+                order => others.push(order),
+            }
+        }
+        outgoing.send(ToWorker::Welcome(adopted));
+        for order in others {
+            self.pass_on(order, outgoing);
+        }
     }
 
     fn route(&self, ticket: Ticket, outgoing: &Outgoing<ToWorker>) -> Route {

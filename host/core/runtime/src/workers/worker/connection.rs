@@ -113,13 +113,11 @@ impl Connection {
                         let (_, task) = self.queue.remove(place);
                         self.begin(ticket, *task, true);
                     }
-                    None => drop(
-                        self.worker
-                            .state()
-                            .attempts
-                            .get_mut(&ticket)
-                            .and_then(|running| running.cancel.take()?.send(()).ok()),
-                    ),
+                    None => {
+                        if let Some(running) = self.worker.state().attempts.get_mut(&ticket) {
+                            running.cancel();
+                        }
+                    }
                 }
             }
         }
