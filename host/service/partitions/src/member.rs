@@ -270,11 +270,16 @@ impl Member {
         ))
     }
 
-    /// The answer to [`Message::Count`].
-    pub(crate) async fn count(&self, prefix: String) -> Result<usize, ApiError> {
+    /// The number of ids with this beginning in this host's copy, which may lack the records of a successor.
+    pub(crate) async fn count_in_copy(&self, prefix: String) -> Result<usize, ApiError> {
         let ledger = self.host.ledger().clone();
         let found = spawn_blocking(move || query::ids_with(&ledger, &prefix)).await;
-        let found = found.map_err(unavailable)?.map_err(api_error)?.len();
+        Ok(found.map_err(unavailable)?.map_err(api_error)?.len())
+    }
+
+    /// The answer to [`Message::Count`].
+    pub(crate) async fn count(&self, prefix: String) -> Result<usize, ApiError> {
+        let found = self.count_in_copy(prefix).await?;
         if found == 0 && !self.host.ledger().is_current().await {
             return Err(unavailable(format!(
                 "the leader of partition {} may lack the latest records",

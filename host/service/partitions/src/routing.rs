@@ -131,11 +131,13 @@ async fn locate(member: &Member, call: &Call, id: &str) -> Result<u32, ApiError>
     let own = member.peers.own.number;
     let id = id.trim_end_matches("%E2%80%A6").trim_end_matches('…');
     let is_whole = id.len() >= ID_DIGITS;
-    if id.len() < 4 || (is_whole && member.count(id.to_owned()).await == Ok(1)) {
+    if id.len() < 4 || (is_whole && member.count_in_copy(id.to_owned()).await == Ok(1)) {
         return Ok(own);
     }
     let count = |number| async move {
         let found = match number == own {
+            // If no partition has a whole id, the own route confirms its absence here.
+            true if is_whole => member.count_in_copy(id.to_owned()).await,
             true => member.count(id.to_owned()).await,
             false => {
                 member

@@ -10,6 +10,7 @@ use manes_api::{ApiError, ErrorCode};
 use manes_ledger::Ledger;
 use std::sync::Arc;
 
+/// The layer that checks each 404.
 pub(crate) async fn confirm(
     State(ledger): State<Arc<dyn Ledger>>,
     request: Request,
@@ -18,10 +19,18 @@ pub(crate) async fn confirm(
     let response = next.run(request).await;
     // A component's own 404 is a recorded result, and carries no such error.
     let error = response.extensions().get::<ApiError>();
-    if error.is_some_and(|error| error.code == ErrorCode::NotFound) && !ledger.is_current().await {
-        let why =
-            "this host cannot confirm that it has the ledger's latest records; repeat the request";
-        return Err(RouteError::new(ErrorCode::Stopping, why));
+    if error.is_some_and(|error| error.code == ErrorCode::NotFound) {
+        check(&*ledger).await?;
     }
     Ok(response)
+}
+
+/// Fails unless this host knows all records so far.
+pub(crate) async fn check(ledger: &dyn Ledger) -> Result<(), RouteError> {
+    if ledger.is_current().await {
+        return Ok(());
+    }
+    let why =
+        "this host cannot confirm that it has the ledger's latest records; repeat the request";
+    Err(RouteError::new(ErrorCode::Stopping, why))
 }

@@ -87,7 +87,10 @@ pub(crate) async fn resume(
     });
     Ok(match lacking {
         Some(open) => respond(rejoin(state, client, open.turn.event.flow.to_string(), None).await?),
-        None => StatusCode::NO_CONTENT.into_response(),
+        None => {
+            crate::absence::check(&**state.host.ledger()).await?;
+            StatusCode::NO_CONTENT.into_response()
+        }
     })
 }
 
