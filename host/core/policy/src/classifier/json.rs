@@ -5,10 +5,13 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value as Json};
 use std::fmt;
 
+/// Programs on serde_json, Manes among them, read an object with such a key as the JSON in its text.
+const UNWRAPPED_KEYS: &str = "$serde_json::private::";
+
 /// JSON without duplicate keys. Of two equal keys, some programs read the first one, and others the last one.
 pub(super) struct UniqueJson(pub(super) Json);
 
-/// True for JSON without duplicate keys.
+/// True for JSON that all programs read alike.
 #[must_use]
 pub fn is_unambiguous(json: &str) -> bool {
     serde_json::from_str::<UniqueJson>(json).is_ok()
@@ -64,10 +67,31 @@ impl<'de> Visitor<'de> for UniqueJsonVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<UniqueJson, A::Error> {
         let mut object = Map::new();
         while let Some((name, UniqueJson(value))) = fields.next_entry::<String, _>()? {
+            if name.starts_with(UNWRAPPED_KEYS) {
+                return Err(A::Error::custom("reserved key"));
+            }
             if object.insert(name, value).is_some() {
                 return Err(A::Error::custom("duplicate key"));
             }
         }
         Ok(UniqueJson(Json::Object(object)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_object_that_serde_json_would_unwrap_is_ambiguous() {
+        assert!(is_unambiguous(
+            r#"{"$ref":"$serde_json::private::RawValue"}"#
+        ));
+        for json in [
+            r#"{"$serde_json::private::RawValue":"{\"force\":true}"}"#,
+            r#"{"items":[{"\u0024serde_json::private::Number":"500"}]}"#,
+        ] {
+            assert!(!is_unambiguous(json), "{json}");
+        }
     }
 }

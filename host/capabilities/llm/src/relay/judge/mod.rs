@@ -269,9 +269,9 @@ impl Judge {
                 (Err(_), ..) => {
                     Verdict::Refusal("invalid arguments: they must be a JSON object".to_owned())
                 }
-                _ if !is_unambiguous(&written) => {
-                    Verdict::Refusal("invalid arguments: a key occurs twice".to_owned())
-                }
+                _ if !is_unambiguous(&written) => Verdict::Refusal(
+                    "invalid arguments: a key occurs twice, or is reserved".to_owned(),
+                ),
                 (_, Some(reason), _) => Verdict::Refusal(reason.to_owned()),
                 (Ok(given), ..)
                     if question.functions.contains(&call.name)
