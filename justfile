@@ -287,10 +287,13 @@ lint-new: setup-lint dev
     PATH="$PWD/target/lint/bin:$PATH" python3 .ci/test_lint.py --quiet
     PATH="$PWD/target/lint/bin:$PATH" python3 .ci/lint.py {{lint_since}}
 
+# anydoc needs version 8 of zip. Manes reads entries into memory, so it extracts nothing, and it builds zip without AES and the old methods.
+unused_in_zip := "0367 0368 0369 0429 0545 0546 0547 0548"
+
 # Look up the locked crates in the RustSec database of advisories. This needs access to GitHub.
 advisories:
     [ -x target/tools/bin/cargo-audit ] || cargo install cargo-audit --version 0.23.0 --locked --debug --quiet --root target/tools
-    for lock in Cargo.lock guests/Cargo.lock; do target/tools/bin/cargo-audit audit --file $lock; done
+    for lock in Cargo.lock guests/Cargo.lock; do target/tools/bin/cargo-audit audit --file $lock $(printf -- '--ignore RUSTSEC-2026-%s ' {{unused_in_zip}}); done
 
 # Measure a host with hostile guests: `./justw hostile`, or `./justw hostile --alone NAME…`.
 [positional-arguments]
