@@ -264,8 +264,13 @@ async fn a_worker_that_comes_back_begins_no_write_of_a_cancelled_flow() -> Resul
         host.host.cancel(flow, "client/tests").await?;
         Ok(false)
     };
+    let hanging = json!([["http", "GET", server.url("/hang")]]);
+    // With these, also a leader with one core is busier than the worker.
+    for requests in 1..=2 {
+        host.submit("a.do", &hanging).await?;
+        server.wait_for_requests(requests).await?;
+    }
     let submit = async {
-        let hanging = json!([["http", "GET", server.url("/hang")]]);
         occupy(&host, &worker, &server, &hanging).await?;
         let paying = json!([["http", "POST", bank.url("/echo")]]);
         anyhow::Ok(host.submit("a.do", &paying).await?)
