@@ -4,7 +4,7 @@
 //! that the policy compares strings and parses nothing. The text in facts may come from a guest.
 //! The `Display` implementation of [`CallFacts`] escapes and shortens it.
 
-use super::json::UniqueJson;
+use super::json::json_or_text;
 use manes_format::value::Value;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -173,11 +173,9 @@ impl CallFacts {
     /// The facts of an emitted event. Data that is not clear JSON counts as a text, which has no fields.
     #[must_use]
     pub fn event(topic: &str, data: &[u8]) -> Self {
-        let json = serde_json::from_slice::<UniqueJson>(data);
-        let text = || Json::String(String::from_utf8_lossy(data).into_owned());
         Self::Event {
             topic: topic.to_owned(),
-            data: json.map_or_else(|_| text(), |json| json.0),
+            data: json_or_text(data),
             is_scheduled: false,
         }
     }

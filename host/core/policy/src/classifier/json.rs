@@ -17,6 +17,12 @@ pub fn is_unambiguous(json: &str) -> bool {
     serde_json::from_str::<UniqueJson>(json).is_ok()
 }
 
+/// Data that is not clear JSON counts as a text, which has no fields.
+pub(crate) fn json_or_text(data: &[u8]) -> Json {
+    let json = serde_json::from_slice::<UniqueJson>(data);
+    json.map_or_else(|_| String::from_utf8_lossy(data).into(), |json| json.0)
+}
+
 impl<'de> Deserialize<'de> for UniqueJson {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(UniqueJsonVisitor)
@@ -92,6 +98,7 @@ mod tests {
             r#"{"items":[{"\u0024serde_json::private::Number":"500"}]}"#,
         ] {
             assert!(!is_unambiguous(json), "{json}");
+            assert_eq!(json_or_text(json.as_bytes()), json);
         }
     }
 }

@@ -56,6 +56,7 @@ pub(crate) use facts::{excerpt, origin};
 pub use handle::{HandleFacts, RequestFacts, RequestPart};
 pub use http::{STAND_IN, request_facts};
 pub use json::is_unambiguous;
+pub(crate) use json::json_or_text;
 pub use memory::{MEMORY, SCHEDULES};
 pub use native::PROCESS;
 pub(crate) use relay::extras;

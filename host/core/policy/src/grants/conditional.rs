@@ -4,7 +4,7 @@ use super::conditions::{Conditions, UnmetCondition};
 use super::decision::Decision;
 use super::evidence::{Evidence, Spelling};
 use super::http::origin_with_scheme;
-use crate::classifier::{CallFacts, ENCODED_SLASH, FileAccess, form_fields};
+use crate::classifier::{CallFacts, ENCODED_SLASH, FileAccess, form_fields, json_or_text};
 use crate::percent;
 use crate::toml::quoted;
 use serde_json::{Value as Json, json};
@@ -127,8 +127,7 @@ pub(super) fn request_arguments(facts: &CallFacts) -> Json {
 /// The arguments of a call of the memory for conditions: `access`, each `segment` of the key, and the new `value`.
 pub(super) fn memory_arguments(key: &str, access: FileAccess, value: Option<&str>) -> Json {
     // A value is usually JSON.
-    let value =
-        value.map(|value| serde_json::from_str(value).unwrap_or_else(|_| Json::from(value)));
+    let value = value.map(|value| json_or_text(value.as_bytes()));
     // A prefix ends with `*`, and stands for many keys.
     let whole = |segment: &str| (!segment.contains('*')).then(|| segment.to_owned());
     json!({ "access": access.to_string(), "segment": numbered(key.split('/').map(whole)), "value": value })
