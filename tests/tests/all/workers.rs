@@ -286,7 +286,11 @@ async fn a_worker_that_comes_back_begins_no_write_of_a_cancelled_flow() -> Resul
         ended = connect(&host, &worker, slowly) => bail!("the connection has ended: {ended:?}"),
         flow = host.wait_for_end(&payment) => flow?,
     };
-    ensure!(flow.status == "cancelled", "{}", view::describe(&flow));
+    ensure!(
+        statuses(&flow) == [(1, "cancelled")],
+        "{}",
+        view::describe(&flow)
+    );
     ensure!(bank.requests().is_empty(), "{:?}", bank.requests());
     server.stop().await;
     host.stop().await?;
