@@ -20,10 +20,10 @@ use std::path::Path;
 /// Limits for guests that end by their deadline.
 const SHORT: &str = "deadline_ms = 300, recorded_mib = 8, fuel = 1_000_000_000_000";
 /// Limits for guests that end by themselves or by another limit, even on a slow machine.
-const LONG: &str = "deadline_ms = 100000, recorded_mib = 8";
+const LONG: &str = "deadline_ms = 400000, recorded_mib = 8";
 /// Limits for guests that call until a limit ends them. A slow machine needs minutes to reach the default ones.
 const FEW_CALLS: &str =
-    "deadline_ms = 100000, recorded_mib = 1, local_calls_max = 2500, calls_max = 500, log_kib = 64";
+    "deadline_ms = 400000, recorded_mib = 1, local_calls_max = 2500, calls_max = 500, log_kib = 64";
 
 fn limits(guest: &HostileGuest) -> &'static str {
     let only_calls = catalogue::CALLING.iter().any(|own| own.name == guest.name);
