@@ -4,7 +4,7 @@ mod declared;
 mod oracle;
 
 use super::*;
-use crate::classifier::{CallFacts, Classification, request_facts};
+use crate::classifier::{CallFacts, Classification, FileAccess, request_facts};
 use serde_json::{Value as Json, json};
 
 fn grants(lists: Json) -> Grants {
@@ -222,6 +222,27 @@ fn a_request_is_read_as_any_server_may_read_it() {
         used("POST https://a.example/d/", "/d/7"),
         used("* a.example/d", "/D//7.json")
     );
+}
+
+#[test]
+fn a_condition_on_the_memory_holds_only_for_unambiguous_json() {
+    let grants = grants(json!({ "memory": ["agent/* if value.amount <= 100"] }));
+    for (value, is_allowed) in [
+        (r#"{"amount":5}"#, true),
+        (r#"{"amount":500}"#, false),
+        (r#"{"amount":500,"amount":5}"#, false),
+        (
+            r#"{"$serde_json::private::RawValue":"{\"amount\":5}"}"#,
+            false,
+        ),
+    ] {
+        let facts = CallFacts::Memory {
+            key: "agent/limit".into(),
+            access: FileAccess::Write,
+            value: Some(value.into()),
+        };
+        assert_eq!(decide(&grants, facts).is_allowed(), is_allowed, "{value}");
+    }
 }
 
 #[test]
