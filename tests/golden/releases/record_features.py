@@ -185,6 +185,23 @@ reply = [
 ]
 """,
 }
+CONFLICTS = {
+    "manes.toml": f"""\
+[agent.counter]
+component = "remember.wasm"
+subscribe = ["counter"]
+publish   = ["memory.used"]
+memory    = ["shared/*"]
+tools     = ["shop/close ask"]
+attempts  = 2
+
+[capability.shop]
+component   = "shop.wasm"
+directories = [{{ host = "/proc/self/cwd/shop", guest = "/shop", access = "read-write" }}]
+
+{MODEL}""",
+    "model.toml": "",
+}
 #: These sections name servers that exist only during the recording.
 CONNECTIONS = """
 [witness.notary]
@@ -363,7 +380,20 @@ def audited(recording: Recording) -> None:
         Path(file).write_bytes(subprocess.check_output([recording.program, *command]))
 
 
-KINDS = {kind.__name__: kind for kind in [chats, prepared, cells, partitions, audited]}
+def conflicts(recording: Recording) -> None:
+    """An attempt that has lost a conflict in the memory. The next one waits for an approval, and then fails."""
+    write(CONFLICTS)
+    Path("shop").mkdir()
+    for name in ["shop.wasm", "remember.wasm"]:
+        shutil.copyfile(recording.components / name, name)
+    steps = [["count", "shared/closed"], *(["call", "shop/close", {"order": each}] for each in ["A1", "A2"]), ["retry"]]
+    with host(recording.program, FAR_FUTURE):
+        recording.run("contested", f"counter '{json.dumps(steps)}'", code=6)
+        recording.manes("memory set shared/closed 7")
+        recording.manes(f"answer {recording.manes('answer')[0]['id']} yes", code=6)
+
+
+KINDS = {kind.__name__: kind for kind in [chats, prepared, cells, partitions, audited, conflicts]}
 
 
 def main() -> None:

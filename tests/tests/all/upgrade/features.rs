@@ -1,4 +1,4 @@
-//! What single features have stored: edited chats, a prepared top level, a native program, a workspace, partitions, and cosignatures.
+//! What single features have stored: edited chats, a prepared top level, a native program, a workspace, partitions, cosignatures, and conflicts.
 //!
 //! `tests/golden/releases/record_features.py` describes the projects.
 
@@ -195,5 +195,20 @@ fn cosignatures_sums_and_kept_messages_of_0_6_continue() {
     release.approve().refuses(6, &["12 used, and this needs 9"]);
     assert_eq!(release.bookings(), ["refund A1", "close A1"]);
     assert_eq!(up.terminate().code, Some(0));
+    release.verify(&checkpoint);
+}
+
+#[test]
+fn a_conflict_of_0_6_still_uses_up_no_attempt() {
+    let release = Release::copy("0.6.0-conflicts");
+    let checkpoint = release.checkpoint();
+    // The agent fails after the approval, and gets two attempts besides the one that lost the conflict.
+    release.approve().exits(3);
+    let flow = release.flow("contested");
+    let attempts = flow["activations"].as_array().expect("attempts");
+    let ends = Vec::from_iter(attempts.iter().map(|attempt| &attempt["status"]));
+    assert_eq!(ends, ["interrupted", "retry", "retry"], "{flow:#}");
+    assert_eq!(release.bookings(), ["close A1", "close A2"]);
+    release.manes(&["replay", release.id("contested")]).ok();
     release.verify(&checkpoint);
 }
