@@ -23,16 +23,17 @@ CLIENTS = ["requests", "httpx", "aiohttp", "curl", "fetch"]
 NOTES = [b"plain", b'a "b", c; d=e', "Müller".encode("latin-1"), "Łódź.pdf".encode(), b"\xff\xc5 \xc3\xbc", b"x" * 4000]
 PATHS = ["a", "group%2Fapp", "a%20b/%C3%BC", "a;v=1/@b:c", "a/", "a?q=%26%FF&q=b+c", "a?", "a?next=/../b"]
 UNITS = [b"text ", "ü€😀".encode(), b"\0", b"\xff\xfe\x01", b'"\\\n']
+SMALL_SIZES = [0, 1, 900, 70_000]
 #: The last one is just below the default of `call_kib`.
-SIZES = [0, 1, 900, 70_000, 700_000, 4_100_000]
+SIZES = [*SMALL_SIZES, 700_000, 4_100_000]
 TIMEOUT_S = 2
 #: The silences within a body. The second list takes longer than the time-out, although each silence is shorter.
 PAUSES = [[0.1] * 2, [0.4] * 9, [5]]
 
 
-def content(draw):
+def content(draw, sizes):
     unit = draw.choice(UNITS)
-    return [unit.hex(), draw.choice(SIZES) // len(unit)]
+    return [unit.hex(), draw.choice(sizes) // len(unit)]
 
 
 def generate(draw, client):
@@ -43,7 +44,8 @@ def generate(draw, client):
         "client": client,
         "method": method,
         "headers": {"x-note": draw.choice(NOTES).hex(), "content-type": b"application/x-test".hex()},
-        "body": content(draw) if method.startswith("P") else None,
+        # For some clients, the time-out includes the upload, which a slow machine could not finish.
+        "body": content(draw, SMALL_SIZES if pauses else SIZES) if method.startswith("P") else None,
         "timeout": TIMEOUT_S if pauses else None,
     }
     plan = {
@@ -51,7 +53,7 @@ def generate(draw, client):
         "redirects": draw.sample([301, 302, 303, 307, 308], draw.choice([0, 0, 0, 1, 2])),
         "status": draw.choice([200, 200, 201, 204, 304, 404, 500]),
         "note": draw.choice(NOTES),
-        "body": [b"slow ".hex(), 200] if pauses else content(draw),
+        "body": [b"slow ".hex(), 200] if pauses else content(draw, SIZES),
         "compresses": draw.random() < 0.3,
         "is_chunked": draw.random() < 0.4,
         "pauses": pauses,
