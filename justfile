@@ -308,20 +308,21 @@ bench *ARGS: build fixtures
 
 # Measure the figures of docs/benchmarks.md with the package from `dist`: `./justw figures`, or `./justw figures core chat`.
 [positional-arguments]
-figures *NAMES: build fixtures setup-tests setup-languages setup-restate setup-agentdojo setup-chat-peers
+figures *NAMES: build fixtures setup-tests setup-languages setup-core-peers setup-agentdojo setup-chat-peers
     python3 -m venv target/documents
     target/documents/bin/pip install --quiet onnxruntime "tokenizers<1" huggingface_hub
     python3 tests/figures.py "$@"
 
 # Restate comes from its makers' npm package, without its install scripts.
 [private]
-setup-restate: node-22
+setup-core-peers: node-22
+    python3 tests/nats/server.py --install
     npm install --silent --no-save --ignore-scripts --prefix target/restate @restatedev/restate-server@1.8.1 @restatedev/restate-sdk@1.17.2
 
 # Restate always looks for updates, so it gets no network.
 # Compare an event with one in Restate, and a request with one in wasmtime alone: `./justw bench-core`, or `./justw bench-core growth`.
 [positional-arguments]
-bench-core *ARGS: build fixtures setup-tests setup-restate
+bench-core *ARGS: build fixtures setup-tests setup-core-peers
     PATH="$PWD/target/node/bin:$PATH" bwrap --unshare-net --dev-bind / / python3 tests/core/bench.py "$@"
 
 # Compare a call of outside code with a call of an MCP program, and measure the pool of processes.

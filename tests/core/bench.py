@@ -9,6 +9,8 @@ FOLDER contains the optimised programs `manes` and `bare`. `--before` adds a com
 import argparse
 import json
 import statistics
+import subprocess
+import sys
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -63,7 +65,8 @@ def peers(servers: Servers, programs: Path) -> None:
 
 
 def nats(servers: Servers, programs: Path) -> None:
-    shared, host = (servers.manes(programs / "manes", nats) for nats in (ROOT / "target/nats/bin/nats-server", None))
+    program = subprocess.check_output([sys.executable, ROOT / "tests/nats/server.py", "--install"], text=True).strip()
+    shared, host = (servers.manes(programs / "manes", nats) for nats in (Path(program), None))
     compare_servers("an event on NATS", (shared, event(0)), "in a folder", (host, event(0)))
 
 
