@@ -23,8 +23,12 @@ struct Api {
 
 impl Api {
     async fn new() -> Result<Self> {
+        Self::of(TestHost::script()).await
+    }
+
+    async fn of(host: TestHost) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let host = TestHost::script().start_embedded(folder.path()).await?;
+        let host = host.start_embedded(folder.path()).await?;
         let router = router(host, folder.path()).layer(authenticated_as("client/tests"));
         Ok(Self {
             router,
@@ -211,6 +215,31 @@ async fn each_kind_of_error_has_its_status() -> Result<()> {
             found == status && answer["code"].as_str() == code,
             "{method} {path}: {found} {answer}"
         );
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_policy_with_a_misspelt_restriction_is_refused() -> Result<()> {
+    // The host's own rules name no tool, so it has not listed any.
+    let host = |restrictions: &[&str]| {
+        TestHost::script()
+            .grant_capability("fixture:echo/echo")
+            .line(&format!("tools = ['bank/*']\nrestrict = {restrictions:?}"))
+            .capability("echo", "echo")
+            .capability("bank", "bank")
+    };
+    let api = Api::of(host(&[])).await?;
+    let path = format!("/v1/flows/{}/policy", api.run(&json!([["now"]])).await?);
+    for (restriction, code) in [
+        ("fixture:echo/echo#text never", None),
+        ("fixture:echo/echo#txet never", Some("refused")),
+        ("bank/pay never", None),
+        ("bank/pya never", Some("refused")),
+    ] {
+        let request = json!({ "manifest": host(&[restriction]).manifest() });
+        let (_, answer) = api.send("POST", &path, &request).await?;
+        ensure!(answer["code"].as_str() == code, "{restriction}: {answer}");
     }
     Ok(())
 }

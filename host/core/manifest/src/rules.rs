@@ -109,9 +109,19 @@ impl Manifest {
         })
     }
 
+    /// The problems of which a host would warn.
+    ///
+    /// # Errors
+    /// The problems for which a host would refuse the manifest.
+    pub fn check_rules(&self, catalog: &Catalog) -> Result<Vec<String>, String> {
+        let problems = self.rule_problems(catalog);
+        self.refuse_fatal(&problems)?;
+        Ok(problems.iter().map(ToString::to_string).collect())
+    }
+
     /// Only files are checked in this way. A stored version has to open even if a later Manes finds more problems.
     pub(super) fn with_checked_rules(self) -> Result<Self, String> {
-        self.refuse_fatal(&self.rule_problems(&Catalog::new()))?;
+        self.check_rules(&Catalog::new())?;
         Ok(self)
     }
 

@@ -27,6 +27,7 @@ mod keys;
 pub(crate) mod killed;
 mod lasting;
 mod manifest;
+mod misspelt;
 mod new_from;
 mod patterns;
 mod private;

@@ -291,6 +291,13 @@ fn slips_in_rules_and_files_are_named() {
     assert!(
         listed.stdout.lines().count() == 5 && listed.stderr.contains("shop/upload is not a tool")
     );
+    let restricted = self::desk(&model, &shop, "'shop/*'", "");
+    let text = fs::read_to_string(restricted.manifest()).unwrap();
+    let grant = "tools = ['shop/*']";
+    restricted.write_manifest(
+        &text.replace(grant, &format!("{grant}\nrestrict = ['shop/upload never']")),
+    );
+    manes(&restricted, "grants explain clerk shop/upload").exits(3);
     for (content, words) in [
         ("swagger: '1.2'", "or Swagger 2"),
         ("", "not OpenAPI"),

@@ -1,6 +1,7 @@
 //! Says which granted capabilities and tools the agents lack, and why.
 
-use super::dependencies::GrantedComponent;
+use super::HostError;
+use super::dependencies::{GrantedComponent, check_imported};
 use crate::manifest::Manifest;
 use manes_api::CapabilityView;
 use manes_engine::deploy;
@@ -63,6 +64,21 @@ fn hindrance(capability: &CapabilityView) -> String {
         true => format!("{name} starts only with `manes load {name}`"),
         false => format!("{name} waits for {}", capability.waits_for.join(", ")),
     }
+}
+
+/// # Errors
+/// The part is granted an interface that its component does not import, so a host would refuse it.
+pub fn check_grants(
+    manifest: &Manifest,
+    name: &str,
+    loaded: &CompiledComponent,
+) -> Result<(), HostError> {
+    check_imported(&GrantedComponent {
+        name,
+        loaded,
+        grants: &manifest.grants(name).unwrap_or_default(),
+        config: &BTreeMap::new(),
+    })
 }
 
 /// What the parts of a manifest would lack when a host starts. `components` must contain all capabilities, and may leave agents out.

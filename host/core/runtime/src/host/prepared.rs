@@ -2,8 +2,8 @@
 //! cannot run must leave nothing behind.
 
 use super::HostError;
-use super::dependencies::{GrantedComponent, check_imported};
 use super::folder_grants::{self, ProtectedFolders};
+use super::lacks::check_grants;
 use crate::Supplied;
 use crate::manifest::Manifest;
 use manes_engine::deploy;
@@ -321,13 +321,7 @@ impl PreparedManifest {
             let source = ComponentSource::of(manifest, role, name, &path);
             let loaded = prepared.load(wasm, source)?;
             source.fits(&loaded)?;
-            let grants = manifest.grants(name).unwrap_or_default();
-            check_imported(&GrantedComponent {
-                config: &BTreeMap::new(),
-                name,
-                loaded: &loaded,
-                grants: &grants,
-            })?;
+            check_grants(manifest, name, &loaded)?;
         }
         Ok(prepared)
     }

@@ -4,7 +4,7 @@ use super::deploying::DeploymentPlan;
 use super::{Host, HostError};
 use crate::catalog;
 use crate::did_you_mean::suggest;
-use crate::manifest::RuleProblem;
+use crate::manifest::{Manifest, RuleProblem};
 use manes_engine::providers::introspection::{self, Introspection};
 use manes_policy::budget::Budget;
 use manes_policy::grants::{Catalog, Functions, Grants};
@@ -31,6 +31,24 @@ impl Host {
     /// The tools and functions of the active manifest.
     pub async fn catalog(&self) -> Catalog {
         self.registry.lock().await.catalog.clone()
+    }
+
+    /// The same, with the tools of those loaded components that only the rules of `other` name.
+    pub async fn catalog_for(&self, other: &Manifest) -> Catalog {
+        let (manifest, mut known) = (self.manifest(), self.catalog().await);
+        let loaded = self.registry.lock().await.components.capabilities.clone();
+        for (name, component) in loaded {
+            if other.names_tools_of(&name)
+                && !known.contains_key(&name)
+                && let Some(section) = manifest.capability.get(&name)
+                && let Ok(tools) =
+                    catalog::list_tools(&manifest, section, component, &self.asker(&name)).await
+                && !tools.is_empty()
+            {
+                known.insert(name, Arc::new(catalog::schemas(&tools)));
+            }
+        }
+        known
     }
 
     /// The rules of the active manifest that cannot do what they say.

@@ -118,10 +118,11 @@ pub(crate) async fn policy(
 ) -> Result<Json<PolicyReply>, RouteError> {
     let runtime = Handle::current();
     let records: Arc<dyn Ledger> = host.ledger().clone();
-    let catalog = host.catalog().await;
     let compare = move || -> Result<_, RouteError> {
-        let manifest = Manifest::parse(&manifest, &host.manifest().folder)
-            .map_err(|error| RouteError::new(ErrorCode::Refused, error))?;
+        let refused = |error| RouteError::new(ErrorCode::Refused, error);
+        let manifest = Manifest::parse(&manifest, &host.manifest().folder).map_err(refused)?;
+        let catalog = runtime.block_on(host.catalog_for(&manifest));
+        manifest.check_rules(&catalog).map_err(refused)?;
         let record = gather(&records, &id)?;
         let mut replayer = replayer(host.engine(), None)?;
         let replayed = grants::replay_flow(&mut replayer, &records, &record, || {});

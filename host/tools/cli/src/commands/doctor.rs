@@ -89,7 +89,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         .chain(Box::pin(workspaces(global)).await)
         .chain(Box::pin(models(global)).await)
         .chain(histories(global))
-        .chain(capabilities(global))
+        .chain(capabilities(global).unwrap_or_default())
         .chain(Box::pin(nats(global)).await)
         .chain(rules(global).await);
     let findings: Vec<DoctorCheck> = findings.collect();
@@ -313,34 +313,45 @@ fn histories(global: &Global) -> Option<DoctorCheck> {
     ))
 }
 
-/// The granted capabilities and tools that agents would lack. An application that embeds the host may provide them.
-fn capabilities(global: &Global) -> Vec<DoctorCheck> {
-    let lacking = || -> Option<Vec<String>> {
-        let manifest = context::manifest(global).ok()?;
-        let is_needed = |files: &ComponentFiles<'_>| {
-            let agent = manifest.agent.get(files.name);
-            agent.is_none_or(|agent| !agent.capabilities.is_empty())
-        };
-        let needed = Vec::from_iter(manifest.components().filter(is_needed));
-        needed.first()?;
-        manes_build::builder::write_own_components(&manifest).ok()?;
-        let (wasm, mut components) = (context::small_wasm().ok()?, BTreeMap::new());
-        for files in needed {
-            // Without the exports of a capability that is not built, nothing can be said.
-            match std::fs::read(manifest.resolve(files.component)) {
-                Ok(bytes) => {
-                    let loaded = CompiledComponent::new(&wasm, &bytes).ok()?;
-                    components.insert(files.name.to_owned(), loaded);
-                }
-                Err(_) if files.is_agent => {}
-                Err(_) => return None,
-            }
-        }
-        Some(lacks::at_start(&manifest, &components))
+/// The grants that match no import, and the granted capabilities and tools that agents would lack.
+fn capabilities(global: &Global) -> Option<Vec<DoctorCheck>> {
+    let manifest = context::manifest(global).ok()?;
+    let is_needed = |files: &ComponentFiles<'_>| {
+        let agent = manifest.agent.get(files.name);
+        agent.is_none_or(|agent| !agent.capabilities.is_empty())
     };
-    let help = "add or load the capability, or remove a grant that is never used";
-    let check = |found| DoctorCheck::open(CAPABILITIES, found, help);
-    lacking().into_iter().flatten().map(check).collect()
+    let needed = Vec::from_iter(manifest.components().filter(is_needed));
+    needed.first()?;
+    manes_build::builder::write_own_components(&manifest).ok()?;
+    let outdated = sources::outdated(&manifest, &paths::home().ok()?);
+    let (wasm, mut components) = (context::small_wasm().ok()?, BTreeMap::new());
+    let mut checks = Vec::new();
+    for files in needed {
+        let Ok(bytes) = std::fs::read(manifest.resolve(files.component)) else {
+            continue;
+        };
+        let loaded = CompiledComponent::new(&wasm, &bytes).ok()?;
+        if let Err(error) = lacks::check_grants(&manifest, files.name, &loaded) {
+            // A host still starts if the next build imports the interface, or if it does not load the capability.
+            let may_start = outdated.iter().any(|target| target.name == files.name)
+                || (manifest.capability.get(files.name)).is_some_and(|section| !section.load);
+            checks.push(DoctorCheck {
+                what: CAPABILITIES,
+                good: (!may_start).then_some(false),
+                found: error.to_string(),
+                help: None,
+            });
+        }
+        components.insert(files.name.to_owned(), loaded);
+    }
+    // Without the exports of a capability that is not built, nothing can be said.
+    if (manifest.capability.keys()).all(|name| components.contains_key(name)) {
+        // An application that embeds the host may provide them, so these are warnings.
+        let help = "add or load the capability, or remove a grant that is never used";
+        let lacking = lacks::at_start(&manifest, &components).into_iter();
+        checks.extend(lacking.map(|found| DoctorCheck::open(CAPABILITIES, found, help)));
+    }
+    Some(checks)
 }
 
 /// Reaches the server and the streams of `[nats]`.

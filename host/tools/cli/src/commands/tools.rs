@@ -3,10 +3,12 @@
 mod toolboxes;
 
 use crate::args::{Global, ToolsArgs};
+use crate::client::warn_of;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{build, context, paths, render};
+use manes_build::sources;
 use manes_engine::providers::tool_source::ToolSource as _;
 use manes_mcp::{AcceptedTools, ToolChange};
 use manes_openapi::{Operation, Spec};
@@ -64,7 +66,7 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
         lists.push(of_server(&manifest, server, section, user).await);
     }
     for (server, section) in &manifest.openapi {
-        lists.push(of_api(&manifest, server, section).await);
+        lists.push(of_api(&manifest, server, section, &mut Catalog::new()).await);
     }
     for (server, section) in &manifest.documents {
         lists.push(of_documents(&manifest, server, section).await);
@@ -126,16 +128,17 @@ pub(super) async fn catalog(
         .agent
         .values()
         .any(|agent| !agent.capabilities.is_empty());
+    let is_needed = |name: &str| has_typed_calls || is_wanted(name);
     let mut lists = toolboxes::list(
         manifest,
-        |name| is_built(name) && (has_typed_calls || is_wanted(name)),
+        |name| is_built(name) && is_needed(name),
         &mut catalog,
     )
     .await?;
     let unbuilt = manifest
         .capability
         .keys()
-        .filter(|name| is_wanted(name) && !is_built(name));
+        .filter(|name| is_needed(name) && !is_built(name));
     lists.extend(unbuilt.map(|name| Err(format!("{name} is not built"))));
     let accepted = AcceptedTools::read(&manifest.folder).map_err(anyhow::Error::msg)?;
     for (server, section) in manifest.mcp.iter().filter(|(server, _)| is_wanted(server)) {
@@ -156,7 +159,7 @@ pub(super) async fn catalog(
         .iter()
         .filter(|(server, _)| is_wanted(server))
     {
-        lists.push(of_api(manifest, server, section).await);
+        lists.push(of_api(manifest, server, section, &mut catalog).await);
     }
     for role in manifest.roles_with_skills() {
         lists.extend(is_wanted(&skills_server(role)).then(|| of_skills(manifest, role)));
@@ -186,6 +189,7 @@ pub(super) async fn catalog(
 }
 
 /// The schemas that decisions need, as far as they are known without starting a server.
+/// Refuses the rules that a host would refuse, because a misspelt restriction would seem to allow every call.
 pub(super) async fn schemas(global: &Global, manifest: &Manifest) -> anyhow::Result<Catalog> {
     let accepted = AcceptedTools::read(&manifest.folder).map_err(anyhow::Error::msg)?;
     let is_new =
@@ -199,10 +203,17 @@ pub(super) async fn schemas(global: &Global, manifest: &Manifest) -> anyhow::Res
         .map(|server| format!("{server} has not listed its tools yet"));
     for why in missing.into_iter().chain(unlisted) {
         print_note!(
-            "this leaves out the defaults and types of some arguments: {}",
+            "this leaves out the defaults and types of some arguments, and does not check some names in rules: {}",
             render::plain(&why)
         );
     }
+    let outdated = sources::outdated(manifest, &paths::home()?);
+    warn_of(&match manifest.check_rules(&catalog) {
+        Ok(warnings) => warnings,
+        // The next build may offer the name.
+        Err(problems) if outdated.iter().any(|target| !target.is_agent) => vec![problems],
+        Err(problems) => return Err(usage(problems)),
+    });
     Ok(catalog)
 }
 
@@ -232,10 +243,12 @@ async fn of_server(
     Ok(current.keys().chain(removed).map(view).collect())
 }
 
+/// `others` gets the operations that cannot be tools. A host lets rules name them too.
 async fn of_api(
     manifest: &Manifest,
     server: &str,
     section: &OpenApiSection,
+    others: &mut Catalog,
 ) -> Result<Vec<ToolView>, String> {
     let spec = Spec::read(manifest, server, section).await?;
     let operations = Operation::all(&spec, |_| true);
@@ -251,7 +264,11 @@ async fn of_api(
                 &operation.description,
                 operation.schema,
             )),
-            Err(why) => print_note!("{server}/{name} is not a tool: {}", render::plain(&why)),
+            Err(why) => {
+                print_note!("{server}/{name} is not a tool: {}", render::plain(&why));
+                Arc::make_mut(others.entry(server.to_owned()).or_default())
+                    .insert(name, serde_json::Value::Null);
+            }
         }
     }
     Ok(tools)

@@ -101,15 +101,6 @@ impl Grants {
         problems
     }
 
-    /// Whether the schema of a tool or a function can change a decision.
-    #[must_use]
-    pub fn read_arguments(&self) -> bool {
-        self.readers().iter().any(|reader| {
-            !reader.paths.is_empty()
-                && matches!(reader.target, Target::Tool(_) | Target::Function { .. })
-        })
-    }
-
     /// What the grants name.
     pub(super) fn targets(&self) -> Vec<Target> {
         self.lines().into_iter().map(|line| line.target).collect()

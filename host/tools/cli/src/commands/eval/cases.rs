@@ -31,6 +31,7 @@ pub(super) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
     build::refresh(&manifest).await?;
     if let Some(changed) = &changed {
         build::refresh(changed).await?;
+        crate::commands::tools::schemas(global, changed).await?;
     }
     let wasm = context::wasm()?;
     let runner = |manifest| CaseRunner {

@@ -3,7 +3,7 @@
 use super::changed;
 use super::report::Report;
 use crate::args::{EvalArgs, Global};
-use crate::commands::flows;
+use crate::commands::{flows, tools};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
@@ -30,6 +30,7 @@ pub(super) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
     for manifest in [&files].into_iter().chain(&changed) {
         build::refresh(manifest).await?;
     }
+    tools::schemas(global, changed.as_ref().unwrap_or(&files)).await?;
     let plan = Plan {
         files: &files,
         changed: changed.as_ref(),

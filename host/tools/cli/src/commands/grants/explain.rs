@@ -1,12 +1,14 @@
 //! `manes grants explain`: why the manifest allows or denies a call.
 
 use crate::args::{ExplainArgs, Global};
+use crate::client::warn_of;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::{context, render};
 use manes_policy::classifier::{CallFacts, Classification, FileAccess, request_facts};
-use manes_policy::function::unversioned;
-use manes_policy::grants::{CapabilityGrant, Decision, Evidence, Grants};
+use manes_policy::did_you_mean::suggest;
+use manes_policy::function::{plain_name, unversioned};
+use manes_policy::grants::{CapabilityGrant, Catalog, Decision, Evidence, Grants};
 use serde_json::Value as Json;
 
 /// Prints whether a call is allowed, and the rule that decides.
@@ -14,15 +16,20 @@ pub(super) async fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Resu
     let manifest = context::manifest(global)?;
     let name = &args.name;
     let mut grants = super::grants_of(&manifest, name)?;
-    if grants.read_arguments() {
+    let seen = Classification {
+        facts: facts_of(&grants, &args.call)?,
+        ..Classification::local()
+    };
+    if let Some((owner, called)) = callee(&seen.facts) {
         let catalog = crate::commands::tools::schemas(global, &manifest).await?;
+        warn_of(unknown_name(&catalog, owner, called).as_slice());
         grants = manifest.with_declared(grants, &catalog);
     }
     let evidence = Evidence::new(args.event.as_deref().unwrap_or_default());
     let evidence = evidence
         .with_topic(args.topic.as_deref().unwrap_or_default())
         .with_user(args.user.clone());
-    let (what, mut decision) = decide(&grants, &args.call, &evidence)?;
+    let (what, mut decision) = (seen.facts.to_string(), grants.decide(&seen, &evidence));
     // A capability answers calls. It cannot emit events, so no grant can allow this.
     if let (false, Decision::Deny { action: what, .. }) =
         (manifest.agent.contains_key(name), &decision)
@@ -100,6 +107,28 @@ pub(super) async fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Resu
     })
 }
 
+/// The server and the tool, or the interface and the function. The function is empty if the call names none.
+fn callee(facts: &CallFacts) -> Option<(&str, &str)> {
+    match facts {
+        CallFacts::Tool { name, .. } => name.split_once('/'),
+        CallFacts::Capability {
+            interface,
+            function,
+            ..
+        } => Some((unversioned(interface), plain_name(function))),
+        _ => None,
+    }
+}
+
+/// A misspelt call would escape the rules that name the right one.
+fn unknown_name(catalog: &Catalog, owner: &str, name: &str) -> Option<String> {
+    let offered = catalog.get(owner)?;
+    (!name.is_empty() && !offered.contains_key(name)).then(|| {
+        let hint = suggest(name, offered.keys().map(String::as_str));
+        format!("{owner} does not offer {name}{hint}")
+    })
+}
+
 /// The function that a call names. It may be left out only if no rule depends on it.
 fn function_of(grants: &Grants, called: &CapabilityGrant) -> anyhow::Result<String> {
     let interface = unversioned(called.interface());
@@ -129,13 +158,9 @@ fn json(call: &str, text: &str) -> anyhow::Result<Json> {
         .map_err(|error| usage(format!("the arguments of {call} are not JSON: {error}")))
 }
 
-/// Judges a call, given as words: `GET https://…`, `read /data`, `publish a.b`, an interface, or a tool.
+/// Reads a call, given as words: `GET https://…`, `read /data`, `publish a.b`, an interface, or a tool.
 #[expect(clippy::too_many_lines, reason = "split it before it grows")]
-fn decide(
-    grants: &Grants,
-    words: &[String],
-    evidence: &Evidence,
-) -> anyhow::Result<(String, Decision)> {
+fn facts_of(grants: &Grants, words: &[String]) -> anyhow::Result<CallFacts> {
     let invalid = || {
         usage(
             "a call is one of: GET https://example.com/path, read /data, write /data, \
@@ -263,9 +288,5 @@ fn decide(
         }
         _ => return Err(invalid()),
     };
-    let seen = Classification {
-        facts,
-        ..Classification::local()
-    };
-    Ok((seen.facts.to_string(), grants.decide(&seen, evidence)))
+    Ok(facts)
 }

@@ -21,9 +21,7 @@ pub(super) async fn show(global: &Global, args: &ShowGrantsArgs) -> anyhow::Resu
             .collect(),
     };
     let (catalog, missing) = tools::catalog(global, &manifest, |_| true).await?;
-    let problems = manifest.rule_problems(&catalog);
-    manifest.refuse_fatal(&problems).map_err(usage)?;
-    let problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
+    let problems = manifest.check_rules(&catalog).map_err(usage)?;
     let mut sections = Vec::new();
     for name in names {
         let budgets = super::grants_of(&manifest, name)?.budgets;
