@@ -298,6 +298,11 @@ fn slips_in_rules_and_files_are_named() {
         &text.replace(grant, &format!("{grant}\nrestrict = ['shop/upload never']")),
     );
     manes(&restricted, "grants explain clerk shop/upload").exits(3);
+    restricted.write_manifest(&text.replace("shop/*", "shop/upload"));
+    has(
+        &manes(&restricted, "doctor").run().stdout,
+        &["names upload"],
+    );
     for (content, words) in [
         ("swagger: '1.2'", "or Swagger 2"),
         ("", "not OpenAPI"),

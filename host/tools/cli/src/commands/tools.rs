@@ -243,7 +243,7 @@ async fn of_server(
     Ok(current.keys().chain(removed).map(view).collect())
 }
 
-/// `others` gets the operations that cannot be tools. A host lets rules name them too.
+/// `others` gets the operations that cannot be tools. A host lets restrictions name them, but no grant.
 async fn of_api(
     manifest: &Manifest,
     server: &str,
@@ -266,8 +266,11 @@ async fn of_api(
             )),
             Err(why) => {
                 print_note!("{server}/{name} is not a tool: {}", render::plain(&why));
-                Arc::make_mut(others.entry(server.to_owned()).or_default())
-                    .insert(name, serde_json::Value::Null);
+                let mut grants = manifest.agent.values().flat_map(|agent| &agent.tools);
+                if !grants.any(|grant| grant.name() == format!("{server}/{name}")) {
+                    Arc::make_mut(others.entry(server.to_owned()).or_default())
+                        .insert(name, serde_json::Value::Null);
+                }
             }
         }
     }
