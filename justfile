@@ -10,7 +10,7 @@ programs := "--bin manes --bin manes-verify"
 # The linters check only files that this commit does not have.
 lint_since := "c28574e"
 # The commit of the last release, from which `soak` upgrades.
-released := "be2f3dc5"
+released := "bb65d5a7"
 wasm := "wasm32-wasip2"
 
 # List the tasks.
