@@ -1,6 +1,6 @@
 //! The commands that judge a manifest without starting it find the misspelt names for which a host refuses it.
 
-use super::cmd::Cmd;
+use super::cmd::{Cmd, binary};
 use super::desk::{Desk, csv_manifest};
 
 /// The example, with further lines in the section of `proposer`.
@@ -62,6 +62,14 @@ fn the_explanation_of_a_misspelt_call_names_the_right_one() {
     assert!(!notes("table.open").contains("warning"));
     let warning = notes("table.opne");
     assert!(warning.contains("did you mean table.open?"), "{warning}");
+}
+
+#[test]
+fn the_check_of_names_needs_no_home() {
+    let desk = Desk::new("[role.a]\nprompt = 'p'\n[model.default]\nuses = 'script'\n");
+    let explain = Cmd::program("env").arg("-i").arg(binary("manes"));
+    let explain = explain.args(["grants", "explain", "a", "shop/refund"]);
+    explain.inside(desk.folder()).exits(3);
 }
 
 #[test]

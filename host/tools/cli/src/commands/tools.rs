@@ -207,11 +207,14 @@ pub(super) async fn schemas(global: &Global, manifest: &Manifest) -> anyhow::Res
             render::plain(&why)
         );
     }
-    let outdated = sources::outdated(manifest, &paths::home()?);
+    let awaits_build = || {
+        let outdated = paths::home().map(|home| sources::outdated(manifest, &home));
+        outdated.is_ok_and(|targets| targets.iter().any(|target| !target.is_agent))
+    };
     warn_of(&match manifest.check_rules(&catalog) {
         Ok(warnings) => warnings,
         // The next build may offer the name.
-        Err(problems) if outdated.iter().any(|target| !target.is_agent) => vec![problems],
+        Err(problems) if awaits_build() => vec![problems],
         Err(problems) => return Err(usage(problems)),
     });
     Ok(catalog)
