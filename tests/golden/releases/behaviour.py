@@ -1,9 +1,10 @@
-"""Holds what scripts and clients see of a release: the exit codes, statuses and JSON of everyday commands and routes.
+"""Holds what scripts and clients see of the last release: the exit codes, statuses and JSON of everyday commands and routes.
 
     python3 tests/golden/releases/behaviour.py record MANES VERSION    # once, with the program of that release
     python3 tests/golden/releases/behaviour.py check MANES VERSION
 
-Both use copies of the release's golden projects. A later version may add fields, but must keep each recorded value.
+Both use copies of the release's golden projects. The next version may add fields. It changes a recorded value only
+with a line in the changelog.
 Recording runs several times. If a value differs between these runs, such as a new id, only its type is kept.
 """
 

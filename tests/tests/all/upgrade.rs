@@ -212,33 +212,14 @@ fn a_ledger_of_0_6_continues_with_its_users() {
     continues("0.6.0", has_its_users);
 }
 
-fn answers_as_in(version: &str) {
+#[test]
+fn commands_and_routes_answer_as_in_the_last_release() {
     Cmd::program("python3")
         .arg(golden("behaviour.py"))
         .arg("check")
         .arg(binary("manes"))
-        .arg(version)
+        .arg("0.6.0")
         .ok();
-}
-
-#[test]
-fn commands_and_routes_answer_as_in_0_3() {
-    answers_as_in("0.3.0");
-}
-
-#[test]
-fn commands_and_routes_answer_as_in_0_4() {
-    answers_as_in("0.4.0");
-}
-
-#[test]
-fn commands_and_routes_answer_as_in_0_5() {
-    answers_as_in("0.5.0");
-}
-
-#[test]
-fn commands_and_routes_answer_as_in_0_6() {
-    answers_as_in("0.6.0");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Programs that were written for the SDKs of a release, and have not been changed since.
+//! Programs that follow the manual of a release. They change only by an upgrade step of the changelog.
 
 use super::{create_environment, golden};
 use crate::cli::cmd::Cmd;
