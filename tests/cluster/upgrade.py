@@ -2,7 +2,7 @@
 
 Each version takes over from the other one. The checks are those of chaos.py: nothing acknowledged may be lost,
 no refund paid twice, no budget exceeded, and no thread out of order. A second project lets the earlier release take
-over from a leader that has changed the agents and a conversation.
+over from a leader that has asked a person and changed a conversation.
 """
 
 import argparse
@@ -114,6 +114,17 @@ async def change_agents(leader: Host) -> None:
     await leader.manes("apply")
 
 
+async def expect_no_changes(leader: Host) -> None:
+    """The project stays as it is while a host of the earlier release runs."""
+    for command in ["apply", "deploy"]:
+        try:
+            await leader.manes(command)
+        except Failed as refusal:
+            expect(f"the refusal of {command}", "an earlier version" in str(refusal), True)
+        else:
+            raise Failed(f"{command} has passed beside a host of the earlier release")
+
+
 async def take_over_after_changes(new: Path, old: Path) -> None:
     refunds = []
 
@@ -129,9 +140,10 @@ async def take_over_after_changes(new: Path, old: Path) -> None:
         await cluster.build(HERE / "agent", f'[role.clerk]\nprompt = "Help."\n{sections(await mock.start())}')
         await cluster.start_servers(1)
         older, newer = await cluster.add_host(), await cluster.add_host()
+        await change_agents(older)
         await restart(cluster, newer, new)
         await restart(cluster, older, old)
-        await change_agents(newer)
+        await expect_no_changes(newer)
         await newer.manes("emit", "teller", "small")
         [waiting] = await until("the question", lambda: cluster.ask("/v1/decisions"))
         for texts in ["Hello", "Hello Oslo", "Hello Oslo Bergen"]:

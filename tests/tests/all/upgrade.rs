@@ -223,18 +223,18 @@ fn commands_and_routes_answer_as_in_the_last_release() {
 }
 
 #[test]
-fn an_old_ledger_is_packed_only_if_its_manifest_says_so() {
+fn an_old_ledger_is_packed_unless_its_manifest_forbids_it() {
     let release = Release::copy("0.3.0");
     let (checkpoint, manifest) = (
         release.checkpoint(),
         fs::read_to_string(release.desk.manifest()).unwrap(),
     );
-    for key in ["", "packed = true"] {
+    for key in ["packed = false", ""] {
         release.desk.write_manifest(&format!("{key}\n{manifest}"));
         release
             .manes(&["run", "notes.find", "\"tea\"", "--user", "ada"])
             .ok();
-        assert_eq!(release.has_packed_blocks("00000001.seg"), !key.is_empty());
+        assert_eq!(release.has_packed_blocks("00000001.seg"), key.is_empty());
     }
     release.verify(&checkpoint);
     release.finish("ada");

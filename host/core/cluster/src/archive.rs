@@ -104,7 +104,7 @@ pub(crate) struct BlockRun {
     /// Hash of the last block.
     pub(crate) last: Digest,
     pub(crate) piece: Piece,
-    /// The size of the frames. Version 0.4.0 leaves it out.
+    /// The size of the frames. Read it with `legacy::frame_bytes`.
     #[serde(default)]
     pub(crate) frame_bytes: Option<usize>,
 }
@@ -113,7 +113,7 @@ impl BlockRun {
     /// Reads the frames. `None` if the piece is missing or damaged.
     pub(crate) fn frames(&self, server: &dyn LedgerServer) -> Result<Option<Vec<u8>>, ServerError> {
         Ok(match self.piece.get(server)? {
-            // A mark in the index would be lost when an older host writes it again. No frame begins with these bytes.
+            // No frame begins with these bytes, so an uncompressed run needs no mark.
             Some(content) if content.starts_with(&MAGICNUMBER.to_le_bytes()) => {
                 zstd::decode_all(content.as_slice()).ok()
             }

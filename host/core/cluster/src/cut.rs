@@ -15,6 +15,7 @@
 //! verified the later records that erase them.
 
 use crate::archive::{Anchor, ArchiveIndex, BlockRun, compress};
+use crate::legacy;
 use crate::piece::Piece;
 use crate::server::{LedgerServer, ServerError, persist};
 use bytes::Bytes;
@@ -48,7 +49,6 @@ pub(crate) struct LogCut {
     earlier: BTreeSet<Digest>,
     /// The pieces that this cut has stored, as long as no anchor names them.
     unnamed: Vec<Digest>,
-    compresses: bool,
 }
 
 impl LogCut {
@@ -78,7 +78,7 @@ impl LogCut {
         // Each cut ends with short runs, which the next one joins.
         while kept
             .runs
-            .pop_if(|run| run.frame_bytes.unwrap_or(run.piece.bytes) < RUN_BYTES)
+            .pop_if(|run| legacy::frame_bytes(run) < RUN_BYTES)
             .is_some()
         {}
         kept.runs
@@ -106,7 +106,6 @@ impl LogCut {
             erased: blocks.erased_since(0)?,
             earlier: BTreeSet::new(),
             unnamed: Vec::new(),
-            compresses: persist(|| server.compresses())?,
         };
         cut.or_discard(server, |cut| {
             for run in kept.runs {
@@ -208,10 +207,8 @@ impl LogCut {
             next += block.envelopes.len() as u64;
             if next >= end || content.len() >= RUN_BYTES {
                 let frame_bytes = Some(content.len());
-                if self.compresses {
-                    content = compress(&content).map_err(ServerError::new)?;
-                }
-                let piece = Piece::put(server, std::mem::take(&mut content))?;
+                let compressed = compress(&std::mem::take(&mut content));
+                let piece = Piece::put(server, compressed.map_err(ServerError::new)?)?;
                 self.unnamed.push(piece.name());
                 self.index.runs.push(BlockRun {
                     records: self.records()..next,

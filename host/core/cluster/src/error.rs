@@ -1,7 +1,7 @@
 //! Why a host cannot use a shared ledger whose server it has reached.
 
 use crate::evidence::Loss;
-use crate::server::{LOST_BEGINNING, ServerError};
+use crate::server::{DistantHost, LOST_BEGINNING, ServerError};
 use crate::settings::UnfitStream;
 use manes_ledger::{LedgerError, OpenError};
 use std::path::PathBuf;
@@ -41,6 +41,8 @@ pub enum ClusterError {
          ledger is behind a leaf node, name its JetStream domain in NATS_JS_DOMAIN. Otherwise choose another name"
     )]
     Elsewhere,
+    #[error(transparent)]
+    Protocol(#[from] DistantHost),
     /// The settings of a stream delete records.
     #[error(transparent)]
     Settings(#[from] UnfitStream),

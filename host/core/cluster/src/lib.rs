@@ -33,6 +33,7 @@
 //! | `events` | events as messages, on the subjects of a ledger or on those of its user |
 //! | `requests`, `reply_subject` | requests of other programs, and where their answers may go |
 //! | `partitions` | connections to the other ledgers of a service, and the notice that they all read |
+//! | `legacy` | what earlier versions have stored or announce |
 //! | `simulated` | a server in memory, for tests |
 //!
 //! Invariants:
@@ -55,6 +56,7 @@ mod genesis;
 mod handshake;
 mod identity;
 mod join;
+mod legacy;
 mod log;
 mod login;
 mod message;
@@ -97,7 +99,7 @@ pub use place::CopyPlace;
 pub use problems::Problem;
 pub use reply_subject::ReplyPrefix;
 pub use requests::{IncomingRequest, IncomingRequests, Requester};
-pub use server::{HostInfo, HostObstacles, HostStatus, ServerError};
+pub use server::{DistantHost, HostInfo, HostObstacles, HostStatus, ServerError};
 pub use settings::UnfitStream;
 pub use shared_ledger::SharedLedger;
 pub use standby::{StandbyObserver, StandbyStatus};

@@ -34,7 +34,7 @@ pub enum PeerService {
 }
 
 impl PeerService {
-    /// The last part of the subject for new connections. Version 0.2.0 uses `attempts`, without a handshake.
+    /// The last part of the subject for new connections.
     const fn subject(self) -> &'static str {
         match self {
             Self::Work => "work",

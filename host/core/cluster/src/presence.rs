@@ -1,15 +1,18 @@
 //! How hosts learn of each other outside the log: who is there, and whether the leader lives.
 //!
-//! Each user of the server can answer here. So the leader signs the challenge in each question.
+//! Each user of the server can answer here. So the leader signs the challenge in each question, and no other answer counts as
+//! a leader's. The list of the hosts proves nothing, and can only keep a host from an action.
 
 use crate::connect::failed;
 use crate::evidence::CopyEnd;
 use crate::identity::{HostIdentity, LEADS, Term};
 use crate::join::SnapshotSource;
+use crate::legacy::Abilities;
 use crate::server::{HostInfo, HostObstacles, HostStatus, LeaderState, Presence, ServerError};
 use async_nats::{Client, Message, Subscriber};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use manes_ledger::PROTOCOL;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -67,6 +70,8 @@ impl OwnEntry {
 struct Answer {
     #[serde(flatten)]
     status: HostStatus,
+    #[serde(flatten)]
+    abilities: Abilities,
     /// The leader's signature of the challenge.
     proof: Option<String>,
 }
@@ -114,7 +119,10 @@ impl Roster {
         while let Ok(Some(answer)) = timeout(HOSTS_MAX, answers.next()).await
             && answer.status.is_none()
         {
-            hosts.extend(serde_json::from_slice::<HostStatus>(&answer.payload).ok());
+            if let Ok(mut answer) = serde_json::from_slice::<Answer>(&answer.payload) {
+                answer.status.protocol = answer.abilities.protocol(answer.status.protocol);
+                hosts.push(answer.status);
+            }
         }
         Ok(hosts)
     }
@@ -131,12 +139,11 @@ impl Roster {
             if answer.status.is_some() {
                 state = LeaderState::Absent;
                 end = end.min(Instant::now() + CONTRADICTION_MAX);
-            } else if let Ok(Answer { status, proof }) = serde_json::from_slice(&answer.payload) {
-                if proof.is_some_and(|proof| term.is_signed(LEADS, &challenge, &proof)) {
-                    self.own().leaders_last = status.last;
-                    return Ok(LeaderState::Leads(status.host));
-                }
-                state = LeaderState::Claimed(status.host);
+            } else if let Ok(Answer { status, proof, .. }) = serde_json::from_slice(&answer.payload)
+                && proof.is_some_and(|proof| term.is_signed(LEADS, &challenge, &proof))
+            {
+                self.own().leaders_last = status.last;
+                return Ok(LeaderState::Leads(status.host));
             }
         }
         Ok(state)
@@ -240,9 +247,7 @@ impl Roster {
                     last: last.load(Ordering::Relaxed),
                     attempts: (self.attempts)(),
                     obstacles: self.own().obstacles.clone(),
-                    erases: true,
-                    decompresses: true,
-                    counts_sums: true,
+                    protocol: PROTOCOL,
                 };
                 self.answer(question, status).await;
             }
@@ -257,10 +262,12 @@ impl Roster {
     async fn answer(&self, question: Message, status: HostStatus) {
         let leader = self.own().identity.clone().filter(|_| status.leads);
         let proof = leader.and_then(|leader| leader.sign(LEADS, &question.payload).ok());
-        if let (Some(reply), Ok(answer)) = (
-            question.reply,
-            serde_json::to_vec(&Answer { status, proof }),
-        ) {
+        let answer = Answer {
+            status,
+            abilities: Abilities::ALL,
+            proof,
+        };
+        if let (Some(reply), Ok(answer)) = (question.reply, serde_json::to_vec(&answer)) {
             // A lost answer is asked for again.
             let _ = self.client.publish(reply, answer.into()).await;
         }

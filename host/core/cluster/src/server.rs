@@ -8,7 +8,7 @@ use crate::identity::Term;
 use crate::settings::UnfitStream;
 use bytes::Bytes;
 use manes_format::ids::Digest;
-use manes_ledger::RecordRanges;
+use manes_ledger::{PROTOCOL, RecordRanges};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
@@ -81,18 +81,35 @@ pub struct HostStatus {
     pub attempts: u64,
     #[serde(default)]
     pub obstacles: HostObstacles,
-    /// True if it erases content in its copy. Version 0.2.0 does not.
+    /// Its [`PROTOCOL`], or 0 if it is too old to have one.
     #[serde(default)]
-    pub erases: bool,
-    /// True if it reads a compressed archive. Version 0.4.0 does not.
-    #[serde(default)]
-    pub decompresses: bool,
-    /// True if it counts budgets over arguments. Version 0.5.0 does not.
-    #[serde(default)]
-    pub counts_sums: bool,
+    pub protocol: u32,
     /// What needs a person, by the [name](crate::Problem::name) of its kind.
     #[serde(default)]
     pub problems: BTreeMap<String, String>,
+}
+
+impl HostStatus {
+    /// True if it might misread what this host can write.
+    #[must_use]
+    pub const fn is_older(&self) -> bool {
+        self.protocol < PROTOCOL
+    }
+}
+
+/// A running host whose protocol is too far from that of this one.
+#[derive(Debug, Error)]
+#[error(
+    "the host on {0} runs a version of Manes that is more than one release away from this one, so the two cannot share a ledger; \
+     stop all hosts before you start the newer version, or upgrade by one release at a time"
+)]
+pub struct DistantHost(HostInfo);
+
+/// Checks that these hosts and this one can take over from each other.
+pub(crate) fn check_protocols(hosts: &[HostStatus]) -> Result<(), DistantHost> {
+    let is_distant = |status: &&HostStatus| status.protocol.abs_diff(PROTOCOL) > 1;
+    let distant = hosts.iter().find(is_distant);
+    distant.map_or(Ok(()), |status| Err(DistantHost(status.host.clone())))
 }
 
 /// Why a host that stands by does not run agents.
@@ -112,11 +129,9 @@ pub struct HostObstacles {
 pub(crate) enum LeaderState {
     /// This host answered, with the signature of an enrolled key.
     Leads(HostInfo),
-    /// The answer had no such signature. It is from a leader of version 0.2.0, or from a stranger.
-    Claimed(HostInfo),
     /// No host listens. The server knows this immediately.
     Absent,
-    /// A host listens, but did not answer in time. Or the server did not answer.
+    /// Somebody listens, but no signed answer has arrived in time. Or the server did not answer.
     Silent,
 }
 
@@ -198,11 +213,8 @@ pub(crate) trait LedgerServer: ErasingServer + Send + Sync + Debug + 'static {
 
 /// The further operations that erasing needs. Each of them can be repeated. Some consist of many requests.
 pub(crate) trait ErasingServer {
-    /// Checks that the server and all running hosts can erase, creates the archive, and keeps older hosts out.
+    /// Checks that the server and all running hosts can erase, and creates the archive.
     fn allow_erasure(&self) -> Result<(), ServerError>;
-
-    /// True if the log's settings allow a compressed archive, and all running hosts can read one.
-    fn compresses(&self) -> Result<bool, ServerError>;
 
     /// Stores one part of a piece durably in the archive.
     fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError>;

@@ -3,7 +3,6 @@
 use async_nats::jetstream::stream::{
     Compression, Config, DiscardPolicy, PersistenceMode, RetentionPolicy, StorageType,
 };
-use std::collections::HashMap;
 use std::time::Duration;
 use thiserror::Error;
 
@@ -12,20 +11,6 @@ pub(crate) const REPLICAS: usize = 3;
 
 /// Smallest message size that the server must accept: a part and its subject.
 pub(crate) const MESSAGE_BYTES_MIN: usize = 600 << 10;
-
-/// The metadata of a stream on which no host or program of version 0.4.0 depends.
-const MODERN: (&str, &str) = ("manes", "2");
-
-fn modern() -> HashMap<String, String> {
-    HashMap::from([(MODERN.0.to_owned(), MODERN.1.to_owned())])
-}
-
-pub(crate) fn is_modern(found: &Config) -> bool {
-    found
-        .metadata
-        .get(MODERN.0)
-        .is_some_and(|value| value == MODERN.1)
-}
 
 /// A stream to which no host writes, because of its settings.
 #[derive(Debug, Clone, Error)]
@@ -50,8 +35,7 @@ pub(crate) fn stream_of(name: &str) -> String {
     format!("MANES_{name}")
 }
 
-/// The subject that the stream of the ledger `name` gets before its first erasure. Older hosts refuse the stream and
-/// print its subjects, so this one gives them advice.
+/// The subject that the stream of the ledger `name` gets before its first erasure. Existing streams have it, so it cannot be renamed.
 pub(crate) fn filler_subject(name: &str) -> String {
     format!("manes.{name}.keep-this-subject-and-upgrade-manes")
 }
@@ -74,7 +58,6 @@ pub(crate) fn of_log(name: &str, replicas: usize) -> Config {
         allow_direct: true,
         // Repeated messages are recognised by their position in the log.
         duplicate_window: Duration::from_millis(100),
-        metadata: modern(),
         ..Config::default()
     }
 }

@@ -19,13 +19,13 @@ use crate::problems::Problem;
 use crate::reply_subject::ReplyPrefix;
 use crate::requests::IncomingRequests;
 use crate::server::{
-    HostInfo, HostObstacles, HostStatus, LOST_BEGINNING, LedgerServer, ServerError,
+    HostInfo, HostObstacles, HostStatus, LOST_BEGINNING, LedgerServer, ServerError, check_protocols,
 };
 use crate::settings;
 use crate::standby::{self, StandbyObserver};
 use manes_format::ids::{LedgerId, PublicKey};
 use manes_format::verify::ChainVerifier;
-use manes_ledger::{EmbeddedLedger, Ledger, LedgerReader, OpenError};
+use manes_ledger::{EmbeddedLedger, Ledger, LedgerError, LedgerReader, OpenError};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -67,7 +67,7 @@ impl SharedLedger {
     /// A host that finds no other host at the start takes over at once.
     ///
     /// # Errors
-    /// The copy cannot be used. While the server does not answer, this function waits.
+    /// The copy cannot be used, or a running host has a distant protocol. While the server does not answer, this function waits.
     pub fn lead(
         &self,
         place: &CopyPlace,
@@ -76,7 +76,21 @@ impl SharedLedger {
     ) -> Result<EmbeddedLedger, ClusterError> {
         let server: Arc<dyn LedgerServer> = self.server.clone();
         self.server.copy.get_or_init(|| place.folder.clone());
-        let is_alone = self.server.hosts().is_ok_and(|hosts| hosts.is_empty());
+        let hosts = loop {
+            match self.server.hosts() {
+                Ok(hosts) => break hosts,
+                Err(error) => observer.is_cut_off(&error.into()),
+            }
+            if observer.has_given_up() {
+                return Err(LedgerError::Closed.into());
+            }
+            std::thread::sleep(standby::ASK_EVERY);
+        };
+        check_protocols(&hosts)?;
+        if hosts.iter().any(HostStatus::is_older) {
+            observer.meets_older_host();
+        }
+        let is_alone = hosts.is_empty();
         let ledger = standby::lead(&server, place, host, observer, is_alone)?;
         let identity = Some(HostIdentity {
             ledger: ledger.id(),

@@ -216,10 +216,6 @@ impl ErasingServer for SimulatedServer {
         Ok(())
     }
 
-    fn compresses(&self) -> Result<bool, ServerError> {
-        Ok(true)
-    }
-
     fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError> {
         self.change(|messages| drop(messages.archive.insert((*piece, number), part.clone())))
     }

@@ -23,7 +23,7 @@ use std::thread;
 use std::time::Duration;
 
 /// Time between two questions to the leader.
-const ASK_EVERY: Duration = Duration::from_millis(200);
+pub(crate) const ASK_EVERY: Duration = Duration::from_millis(200);
 /// Time without a leader after which this host takes over.
 const ABSENT_MAX: Duration = Duration::from_millis(500);
 /// The same for a host that has not known the leader. The other standbys go first, because they know its workers.
@@ -33,9 +33,6 @@ const NEWCOMER_ABSENT_MAX: Duration = Duration::from_secs(1);
 const SILENT_MAX: Duration = Duration::from_secs(2);
 /// The further time for which a host waits if it may be unable to run the agents.
 const LAST_RESORT: Duration = Duration::from_secs(2);
-/// Time without a block after which this host takes over although somebody claims to lead without a signature. A leader of
-/// version 0.2.0 does that, and may be waiting for a slow call.
-const CLAIMED_MAX: Duration = Duration::from_secs(300);
 /// Time between two readings of the log while this host lacks the last blocks of a leader that has resigned.
 const CATCH_UP_EVERY: Duration = Duration::from_millis(10);
 /// Time between two searches for missing blocks by a host that does not take over.
@@ -91,6 +88,8 @@ pub trait StandbyObserver {
     fn is_last_resort(&self) -> bool {
         false
     }
+    /// A host with an earlier protocol is running.
+    fn meets_older_host(&mut self) {}
     /// This host is about to take over from a leader that is still connected, but does not answer.
     fn replaces_silent_leader(&mut self) {}
     /// Another process has had the copy open for several seconds. Returns true to keep waiting.
@@ -128,8 +127,8 @@ impl<'a> Vacancy<'a> {
 #[derive(Default)]
 struct Watch {
     term: Term,
-    /// The last term whose leader has signed an answer. In that term, all other answers are from strangers.
-    signed_term: Option<u64>,
+    /// True once a leader has answered.
+    knows_leader: bool,
     /// The number of records with which a leader has left the ledger to this host.
     inherited: Option<u64>,
     /// Sequence number of the last message that was read, for other hosts.
@@ -163,16 +162,7 @@ impl Watch {
         let mut challenge = [0; 16];
         follower.place.system.entropy.fill(&mut challenge);
         let answer = follower.server.leader(&self.term, challenge);
-        let term = Some(self.term.number);
-        match answer {
-            LeaderState::Leads(_) => self.signed_term = term,
-            LeaderState::Claimed(_)
-                if self.signed_term == term || self.term.leader == follower.copy.key() =>
-            {
-                return LeaderState::Silent;
-            }
-            _ => {}
-        }
+        self.knows_leader |= matches!(answer, LeaderState::Leads(_));
         answer
     }
 
@@ -320,8 +310,7 @@ impl Follower {
             let lasts = |limit| vacancy.lasts(limit + LAST_RESORT * u32::from(is_last_resort));
             let (leader, is_vacant) = match answer {
                 LeaderState::Leads(leader) => (Some(leader), false),
-                LeaderState::Claimed(leader) => (Some(leader), lasts(CLAIMED_MAX)),
-                LeaderState::Absent if watch.signed_term.is_some() => (None, lasts(ABSENT_MAX)),
+                LeaderState::Absent if watch.knows_leader => (None, lasts(ABSENT_MAX)),
                 LeaderState::Absent => (None, at_once || lasts(NEWCOMER_ABSENT_MAX)),
                 LeaderState::Silent => (None, lasts(SILENT_MAX)),
             };

@@ -4,7 +4,6 @@
 //! that is written can be opened later. The verifier is also the only state of the chain, because a
 //! second copy of numbers, links and roots could disagree with it.
 
-use crate::packing::PACKED;
 use ed25519_dalek::SigningKey;
 use manes_format::absent::Erasure;
 use manes_format::block::{Block, BlockHeader, BlockSignature, ChainLink, StoredBody};
@@ -42,7 +41,6 @@ impl Genesis {
             key: Some(keys::public(&root)),
             nonce: Some(system.salt()),
             principal: is_shared.then(|| SHARED.to_owned()),
-            rule: Some(PACKED.to_owned()),
             provider: label,
             ..Envelope::new(RecordKind::Genesis, now)
         };

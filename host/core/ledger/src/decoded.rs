@@ -23,7 +23,7 @@ pub(super) enum BodyLocation {
     /// The record has no body, or only its commitment is stored.
     NotStored,
     InMemory(Bytes),
-    /// In its own file, as earlier versions stored large bodies.
+    /// In its own file, which `legacy` reads.
     Blob {
         salt: Salt,
         digest: Digest,

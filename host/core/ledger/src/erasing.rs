@@ -11,7 +11,6 @@
 use crate::api::{EraseRequest, ErasedBodies, RecordQuery};
 use crate::derived::DerivedFiles;
 use crate::error::LedgerError;
-use crate::files::LedgerFiles;
 use crate::index::{BlockLocation, LocatedBlock};
 use crate::packing::Packer;
 use crate::ranges::{RecordRanges, erase_in};
@@ -22,18 +21,14 @@ use crate::stored_blocks::StoredBlocks;
 use crate::tag::Tag;
 use crate::writer::LedgerWriter;
 use manes_format::absent::Erasure;
-use manes_format::block::{Block, BlockHeader, StoredBody};
+use manes_format::block::{Block, BlockHeader};
 use manes_format::ids::Digest;
 use manes_format::packed::{is_packed, unpack_in};
 use manes_format::record::Envelope;
-use manes_format::segment::{FRAME_HEAD_BYTES, Frame, FrameError, Frames, SEGMENT_HEAD, frame};
-use manes_system::disk::{OpenMode, RealDisk};
+use manes_format::segment::{FRAME_HEAD_BYTES, Frame, Frames, SEGMENT_HEAD, frame};
 use manes_system::disk::{put_new, remove_if_exists, write_new};
-use std::collections::HashSet;
-use std::io::ErrorKind::NotFound;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::PathBuf;
 
 /// The error for a segment that cannot be rewritten.
 const DAMAGED: &str =
@@ -361,67 +356,4 @@ fn locations(bytes: &[u8], segment: u32) -> Option<Vec<(BlockLocation, Digest)>>
             Some((place, hash))
         })
         .collect()
-}
-
-/// Removes blobs to which no block refers. Returns their size in bytes. Only earlier versions wrote
-/// blobs.
-///
-/// # Errors
-/// The disk cannot be read, or a segment is damaged. Nothing was removed then.
-pub fn remove_unnamed_blobs(folder: &Path) -> Result<u64, LedgerError> {
-    let files = LedgerFiles::new(Arc::new(RealDisk), folder);
-    let disk = files.disk.as_ref();
-    let list = |path: &Path| match disk.list(path) {
-        Err(error) if error.kind() == NotFound => Ok(Vec::new()),
-        names => names.map_err(LedgerError::read(path)),
-    };
-    let mut blobs = Vec::new();
-    for name in list(&files.blobs())? {
-        let inner = files.blobs().join(name);
-        blobs.extend(list(&inner)?.into_iter().map(|name| inner.join(name)));
-    }
-    if blobs.is_empty() {
-        return Ok(0);
-    }
-    let mut named = HashSet::new();
-    let segments = files
-        .list_segments()
-        .map_err(LedgerError::read(&files.segments()))?;
-    for segment in &segments {
-        let path = files.segment(*segment);
-        let bytes = disk.read(&path).map_err(LedgerError::read(&path))?;
-        let damaged = |at: usize| LedgerError::damaged(path.clone(), at as u64, DAMAGED);
-        // In the last segment, an incomplete block may be in flight. Or it is damaged, and may have
-        // referred to blobs.
-        let is_last = Some(segment) == segments.last();
-        let frames = match Frames::new(&bytes) {
-            Ok(frames) => frames,
-            Err(_) if is_last => return Ok(0),
-            Err(_) => return Err(damaged(0)),
-        };
-        for found in frames {
-            let found = match found {
-                Ok(found) => found,
-                Err(_) if is_last => return Ok(0),
-                Err(FrameError::Head) => return Err(damaged(0)),
-                Err(FrameError::Damaged { at }) => return Err(damaged(at)),
-            };
-            let block = unpack_in(&bytes, found)
-                .and_then(|block| Block::decode(&block))
-                .map_err(|_| damaged(found.at))?;
-            named.extend(block.bodies.iter().filter_map(|body| match body {
-                StoredBody::Blob { digest, .. } => Some(files.blob(digest)),
-                StoredBody::Absent | StoredBody::Inline { .. } => None,
-            }));
-        }
-    }
-    let mut bytes = 0;
-    for blob in blobs.into_iter().filter(|blob| !named.contains(blob)) {
-        bytes += disk
-            .open(&blob, OpenMode::Read)
-            .and_then(|file| file.length())
-            .unwrap_or_default();
-        remove_if_exists(disk, &blob).map_err(LedgerError::read(&blob))?;
-    }
-    Ok(bytes)
 }

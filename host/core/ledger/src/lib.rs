@@ -18,6 +18,7 @@
 //! | `excerpts` | files outside the ledger that go when their records are erased |
 //! | `backup` | a verified copy, taken while the host runs |
 //! | `shared_log`, `copy`, `stored_blocks` | a ledger that several hosts share: its log, and the copy of each host |
+//! | `legacy` | the blobs of early ledgers |
 //! | `health` | stops all writes after the first failure |
 //!
 //! Invariants:
@@ -49,6 +50,7 @@ mod genesis;
 mod health;
 mod index;
 pub mod keystore;
+mod legacy;
 mod open_segment;
 mod opening;
 mod options;
@@ -79,15 +81,15 @@ pub use backup::{Backup, backup, is_backup};
 pub use copy::{DatabaseEraser, LedgerCopy};
 pub use derived::DerivedFiles;
 pub use embedded::EmbeddedLedger;
-pub use erasing::remove_unnamed_blobs;
 pub use error::{LedgerError, OpenError, SharedLogError};
 pub use excerpts::{Excerpts, ExcerptsLock};
 pub use genesis::{genesis_in, ledger_in_checkpoint};
+pub use legacy::remove_unnamed_blobs;
 pub use opening::restore_record;
 pub use options::{LedgerOptions, RollbackPolicy};
 pub use ranges::RecordRanges;
 pub use reader::LedgerReader;
 pub use scan::LedgerEnd;
-pub use shared_log::{NextBlock, PendingCut, SharedLog};
+pub use shared_log::{NextBlock, PROTOCOL, PendingCut, SharedLog};
 pub use stored_blocks::StoredBlocks;
 pub use tag::Tag;

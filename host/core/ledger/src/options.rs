@@ -35,7 +35,7 @@ pub struct LedgerOptions {
     /// needs this, because all its steps happen in one order. A slow disk then blocks the whole
     /// runtime.
     pub writes_in_task: bool,
-    /// Whether new blocks of conversations are packed. By default, the genesis record decides.
+    /// Whether new blocks of conversations are packed. By default, they are.
     pub packs: Option<bool>,
     /// A text for the genesis record of a new ledger, which says what the ledger is a part of.
     pub label: Option<String>,

@@ -15,6 +15,7 @@ use crate::api::BATCH_BYTES_MAX;
 use crate::error::OpenError;
 use crate::files::LedgerFiles;
 use crate::index::{BlockLocation, ScannedBlock};
+use crate::legacy;
 use crate::open_segment::HEAD_BYTES;
 use crate::packing::unpack;
 use crate::preallocated::read_written;
@@ -25,7 +26,6 @@ use manes_format::keys;
 use manes_format::packed;
 use manes_format::segment::{FRAME_HEAD_BYTES, FRAME_MAGIC, FrameError, Frames};
 use manes_format::verify::ChainVerifier;
-use manes_system::disk::read_if_exists;
 use manes_system::disk::{DiskFile, OpenMode, read_from};
 use std::io::ErrorKind::NotFound;
 
@@ -265,10 +265,8 @@ impl LedgerScan {
         let mut unreadable = None;
         self.is_unusable = true;
         let checked = self.verifier.push(&block, |digest| {
-            blob(files, digest).unwrap_or_else(|error| {
-                unreadable = Some(error);
-                None
-            })
+            let blob = legacy::blob(files, digest);
+            blob.map_err(|error| unreadable = Some(error)).ok()
         });
         if let Some(error) = unreadable {
             return Err(error);
@@ -385,24 +383,6 @@ impl LedgerScan {
             && decoded.host == key
             && self.verifier.host_chain(&key).is_some()
             && keys::verify(&key, keys::BLOCK, header, &signature)
-    }
-}
-
-/// Reads a body that is stored outside of its block. A block does not refer to an erased body, so
-/// the blob must exist.
-fn blob(files: &LedgerFiles, digest: &Digest) -> Result<Option<Vec<u8>>, OpenError> {
-    let path = files.blob(digest);
-    let damaged = |what: &str| OpenError::Damaged {
-        path: path.clone(),
-        offset: 0,
-        what: what.to_owned(),
-    };
-    match read_if_exists(files.disk.as_ref(), &path).map_err(OpenError::io(&path))? {
-        None => Err(damaged("the blob is missing, but a block refers to it")),
-        Some(bytes) if Digest::of(&bytes) != *digest => {
-            Err(damaged("its content does not match its name"))
-        }
-        Some(bytes) => Ok(Some(bytes)),
     }
 }
 

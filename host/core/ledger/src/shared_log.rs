@@ -12,6 +12,12 @@ use manes_format::verify::ChainVerifier;
 use std::fmt::Debug;
 use std::sync::Arc;
 
+/// Numbers what the hosts of a shared ledger write and tell each other. Hosts whose numbers differ by one can take over from each
+/// other, and only those with the same number share attempts.
+///
+/// Raise it once after a release, with the first change of a message, or of anything that the released hosts would misread or not enforce.
+pub const PROTOCOL: u32 = 10;
+
 /// Tells whether bytes in the log are the next block after this chain. All hosts skip all other bytes.
 #[derive(Debug, Clone, Copy)]
 pub struct NextBlock<'a>(pub &'a ChainVerifier);

@@ -13,12 +13,13 @@ use crate::index::{
     BlockCache, BlockLocation, IndexEntry, LedgerIndex, LocatedBlock, OpenIndex, ScannedBlock,
     moved_name,
 };
+use crate::legacy;
 use crate::packing::unpack;
 use crate::positions::RecordPositions;
 use bytes::Bytes;
 use manes_format::block::Block;
 use manes_format::ids::{Digest, LedgerId};
-use manes_format::record::{Commitment, Envelope};
+use manes_format::record::Envelope;
 use manes_format::segment::Frames;
 use manes_system::disk::read_if_exists;
 use manes_system::disk::{OpenMode, read_range};
@@ -326,24 +327,13 @@ impl BlockStore {
     }
 
     fn body(&self, line: &DecodedRecord) -> Result<Option<Bytes>, LedgerError> {
-        let (salt, digest) = match &line.body {
-            BodyLocation::NotStored => return Ok(None),
-            BodyLocation::InMemory(bytes) => return Ok(Some(bytes.clone())),
-            BodyLocation::Blob { salt, digest } => (salt, digest),
-        };
-        let path = self.files.blob(digest);
-        match self.read_file(&path)? {
-            // A block does not refer to an erased body, so the blob must exist.
-            None => Err(LedgerError::damaged(
-                path,
-                0,
-                "the blob is missing, but a block refers to it",
-            )),
-            Some(bytes) if line.envelope.body != Some(Commitment::new(salt, &bytes)) => Err(
-                LedgerError::damaged(path, 0, "the body does not match its commitment"),
-            ),
-            Some(bytes) => Ok(Some(bytes.into())),
-        }
+        Ok(match &line.body {
+            BodyLocation::NotStored => None,
+            BodyLocation::InMemory(bytes) => Some(bytes.clone()),
+            BodyLocation::Blob { salt, digest } => {
+                Some(legacy::body(&self.files, &line.envelope, salt, digest)?)
+            }
+        })
     }
 
     fn read_file(&self, path: &Path) -> Result<Option<Vec<u8>>, LedgerError> {

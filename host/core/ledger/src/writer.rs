@@ -15,7 +15,6 @@ use crate::decoded::DecodedBlock;
 use crate::error::{LedgerError, SharedLogError};
 use crate::open_segment::{OpenSegment, SegmentError};
 use crate::pace::BlockPace;
-use crate::packing::PACKED;
 use crate::positions::OrderedBatch;
 use crate::shared_log::{CommittedLog, NextBlock, PendingCut};
 use crate::snapshot;
@@ -115,8 +114,8 @@ pub(super) struct LedgerWriter {
     pub(super) heads: CheckpointSigner,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) pace: BlockPace,
-    /// See [`LedgerWriter::packs`].
-    pub(super) packs: Option<bool>,
+    /// True if blocks are packed.
+    pub(super) packs: bool,
     /// Batches that wait for room, in order.
     pub(super) waiting: VecDeque<PendingBatch>,
     /// When the disk was last checked for room, on the monotonic clock.
@@ -573,7 +572,7 @@ impl LedgerWriter {
     ) -> Result<(), LedgerError> {
         let bytes = block.encode();
         self.append_to_log(&bytes)?;
-        let payload = match self.packs() {
+        let payload = match self.packs {
             true => self.tail.pack(&bytes, envelopes.clone()),
             false => Ok(bytes.as_slice().into()),
         };
@@ -591,15 +590,6 @@ impl LedgerWriter {
         self.store.push(place, hash, envelopes);
         self.bytes_since_snapshot += bytes.len() as u64;
         Ok(())
-    }
-
-    /// True if blocks are packed. Unless the options say so, it is known once the genesis record can be read.
-    fn packs(&mut self) -> bool {
-        self.packs = self.packs.or_else(|| {
-            let genesis = self.store.read(0, 1).ok()?.pop()?;
-            Some(genesis.envelope.rule.as_deref() == Some(PACKED))
-        });
-        self.packs == Some(true)
     }
 
     /// Appends a block to the log that several hosts share, if there is one. While the log is not

@@ -36,7 +36,7 @@ pub struct NatsSection {
     #[schemars(extend("examples" = ["nats://127.0.0.1:4222"]))]
     pub url: Option<VariableValue>,
     /// The most events that a shared ledger [sends in one round trip](reference/nats.md#order-and-failures) on `manes.NAME.out`. The
-    /// default is 1, or 256 if that stream has the metadata `manes=2`.
+    /// default is 1.
     #[schemars(range(min = 1, max = BATCH_MAX), extend("examples" = [256]))]
     pub out_batch: Option<u32>,
     /// Subjects and streams whose messages become events, by name.

@@ -1,6 +1,7 @@
 //! Opens the ledger, the manifest, the engine and a host. Errors say what to do next.
 
 use crate::args::Global;
+use crate::cluster::peers::RunningHosts;
 use crate::cluster::shared;
 use crate::cluster::standby::{self, StandbyRole};
 use crate::exit::{CommandExit, coded, ledger_failure, usage};
@@ -289,7 +290,7 @@ async fn start(
             partition.number
         );
     }
-    if let Some(server) = server {
+    if let Some(server) = &server {
         let share = Arc::unwrap_or_clone(manifest).for_partition(partition);
         manifest = Arc::new(share.map_err(usage)?);
         if is_command && partition.is_divided() && partition.number == 0 {
@@ -310,6 +311,9 @@ async fn start(
     )
     .await;
     let host = started.map_err(|error| with_manifest_line(&manifest, error))?;
+    if let Some(server) = server {
+        host.share_with(Arc::new(RunningHosts(server)));
+    }
     host.set_last_duty(manes_runtime::witnesses::last_round);
     Ok(host)
 }

@@ -20,14 +20,8 @@ struct Exchange {
 impl Exchange {
     /// Starts a host that publishes in batches.
     fn start(server: &NatsServer, ledger: String, settings: &str) -> (Self, Up) {
-        let (mut exchange, up) = Self::without_batches(server, ledger, settings);
-        let mut stream = exchange.stream("_out")["config"].take();
-        stream["metadata"] = json!({ "manes": "2" });
-        let updated = exchange.api("STREAM.UPDATE.MANES_orders_out", &stream);
-        assert_eq!(updated["error"], Value::Null);
-        up.terminate();
-        let up = exchange.up();
-        (exchange, up)
+        let settings = format!("{settings}\n[nats]\nout_batch = 256\n");
+        Self::without_batches(server, ledger, &settings)
     }
 
     fn without_batches(server: &NatsServer, ledger: String, settings: &str) -> (Self, Up) {

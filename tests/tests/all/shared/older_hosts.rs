@@ -1,23 +1,28 @@
-//! A leader writes nothing that a running host of version 0.4.0 would misread.
+//! Hosts of different releases: which of them share a ledger, and what a leader holds back meanwhile.
 
 use super::server::NatsServer;
-use super::{manes, manifest};
+use super::{manes, manifest, run};
 use crate::cli::desk::{Desk, Up};
-use crate::models::mock::{Mock, Reply, clerk};
-use manes_tests::door::DoorClient;
-use serde_json::json;
+use manes_ledger::PROTOCOL;
+use serde_json::{Value, json};
 
 const HOSTS: &str = "manes.orders.hosts";
 
-/// Answers as a standby of version 0.4.0 does, while `action` runs.
-fn beside_an_older_host(server: &NatsServer, action: impl FnOnce()) {
-    let mut older = server.client();
-    older.subscribe(HOSTS);
-    older.await_server();
-    let status = json!({ "host": { "machine": "elder", "process": 1 }, "leads": false, "last": 0, "erases": true });
+/// What a host of the last release announces.
+fn last_release() -> Value {
+    json!({ "erases": true, "decompresses": true, "counts_sums": true })
+}
+
+/// Answers as a standby that announces `fields`, while `action` runs.
+fn beside_a_host(server: &NatsServer, mut fields: Value, action: impl FnOnce()) {
+    let mut other = server.client();
+    other.subscribe(HOSTS);
+    other.await_server();
+    fields["host"] = json!({ "machine": "elder", "process": 1 });
+    (fields["leads"], fields["last"]) = (json!(false), json!(0));
     let answering = std::thread::spawn(move || {
-        while let Some(reply) = older.message().reply {
-            older.publish(&reply, &status.to_string());
+        while let Some(reply) = other.message().reply {
+            other.publish(&reply, &fields.to_string());
         }
     });
     action();
@@ -26,76 +31,84 @@ fn beside_an_older_host(server: &NatsServer, action: impl FnOnce()) {
     answering.join().unwrap();
 }
 
-#[test]
-fn new_rules_wait_for_the_last_upgrade() {
-    let server = NatsServer::start("");
-    let (desk, ledger) = (Desk::new(&manifest("")), server.ledger("", "orders"));
-    let _up = Up::ready(manes(&desk, &ledger).arg("up"));
-    std::fs::write(desk.folder().join("model.toml"), "[[reply]]\ntext = 'Hi.'").unwrap();
-    beside_an_older_host(&server, || {
-        desk.write_manifest(&manifest("http = [\"POST example.com/\"]"));
-        manes(&desk, &ledger).arg("apply").ok();
-        for (line, feature) in [
-            (
-                "http = ['POST example.com/']\nrestrict = ['POST example.com/ never']",
-                "restrict",
-            ),
-            (
-                "[role.r]\nprompt = 'Hi.'\nhistory_steps = true\n[model.default]\nuses = 'script:model.toml'",
-                "history_steps",
-            ),
-            (
-                "http = ['POST example.com/ if url like https://example.com/*']",
-                "like",
-            ),
-            ("capabilities = [\"my:shop/orders#buy\"]", "one function"),
-            ("http = [\"POST example.com/ ask\"]", "approval"),
-        ] {
-            desk.write_manifest(&manifest(line));
-            for command in ["apply", "deploy"] {
-                manes(&desk, &ledger)
-                    .arg(command)
-                    .refuses(1, &["elder", feature]);
-            }
-        }
-    });
-    manes(&desk, &ledger).arg("apply").ok();
+fn deployments(desk: &Desk, ledger: &str) -> usize {
+    let log = manes(desk, ledger).args(["log", "--kind", "deployment", "--json"]);
+    log.ok().json_lines().len()
 }
 
 #[test]
-fn a_removal_waits_for_the_last_upgrade() {
+fn a_host_announces_its_protocol_and_what_the_last_release_looks_for() {
     let server = NatsServer::start("");
-    let model = Mock::new(|request| Reply::say(&format!("Answer {}.", request.number)));
-    let (desk, ledger) = (clerk(&[&model.section("")]), server.ledger("", "orders"));
-    let command = |words: &str| manes(&desk, &ledger).args(words.split(' '));
-    let up = Up::ready(command("up --listen 127.0.0.1:0"));
-    let page = DoorClient::new(
-        &up.ready,
-        command("token create page --topics clerk")
-            .ok()
-            .stdout
-            .trim(),
-    );
-    let send = |texts: &str| {
-        let messages = texts.split('|').zip(["user", "assistant"].iter().cycle());
-        let messages: Vec<_> = messages
-            .map(|(text, role)| json!({ "role": role, "content": text }))
-            .collect();
-        let body = json!({ "model": "clerk", "user": "ada", "metadata": { "thread": "t" }, "messages": messages });
-        page.send(
-            "POST /v1/chat/completions",
-            &[("Manes-History", "whole")],
-            &body.to_string(),
-        )
-        .json(200);
-        let prompt = model.requests().pop().unwrap().text;
-        ["Oslo", "Bergen"].map(|town| prompt.contains(town))
-    };
-    for texts in ["a", "a|Answer 0.|Oslo", "a|Answer 0.|Oslo|Answer 1.|Bergen"] {
-        send(texts);
+    let (desk, ledger) = (Desk::new(&manifest("")), server.ledger("", "orders"));
+    let _up = Up::ready(manes(&desk, &ledger).arg("up"));
+    let mut client = server.client();
+    client.subscribe("answers");
+    client.publish(&format!("{HOSTS} answers"), "");
+    let status = client.next().1;
+    assert_eq!(status["protocol"], PROTOCOL);
+    for (key, value) in last_release().as_object().unwrap() {
+        assert_eq!(&status[key], value, "{key}");
     }
-    let removed = "a|Answer 0.|Bergen|Answer 2.|well?";
-    beside_an_older_host(&server, || assert_eq!(send(removed), [true, true]));
-    assert_eq!(send(&format!("{removed}|Answer 3.|bye")), [false, true]);
-    assert!(up.terminate().stderr.contains("an earlier version"));
+}
+
+#[test]
+fn every_change_of_the_project_waits_for_the_last_upgrade() {
+    let server = NatsServer::start("");
+    let (desk, ledger) = (Desk::new(&manifest("")), server.ledger("", "orders"));
+    let command = |words: &str| manes(&desk, &ledger).args(words.split(' '));
+    let _up = Up::ready(command("up"));
+    desk.write_manifest(&manifest("http = ['GET example.com/']"));
+    command("deploy").ok();
+    desk.write_manifest(&manifest("http = ['POST example.com/']"));
+    let before = deployments(&desk, &ledger);
+    beside_a_host(&server, last_release(), || {
+        for change in ["apply", "deploy", "rollback", "swap a", "unload a"] {
+            command(change).refuses(1, &["elder", "upgrade or stop it"]);
+        }
+        run(&desk, &ledger, &json!([])).ok();
+        command("compact --older-than 0s").ok();
+    });
+    assert_eq!(deployments(&desk, &ledger), before);
+    beside_a_host(&server, json!({ "protocol": PROTOCOL + 1 }), || {
+        command("deploy").ok();
+    });
+    assert!(deployments(&desk, &ledger) > before);
+}
+
+#[test]
+fn a_host_that_starts_beside_an_older_one_does_not_apply_its_files() {
+    let server = NatsServer::start("");
+    let (desk, ledger) = (Desk::new(&manifest("")), server.ledger("", "orders"));
+    let start = || Up::ready(manes(&desk, &ledger).arg("up")).terminate();
+    start();
+    let before = deployments(&desk, &ledger);
+    desk.write_manifest(&manifest("http = ['POST example.com/']"));
+    beside_a_host(&server, json!({ "protocol": PROTOCOL - 1 }), || {
+        start();
+        manes(&desk, &ledger).arg("deploy").refuses(1, &["elder"]);
+    });
+    assert_eq!(deployments(&desk, &ledger), before);
+    start();
+    assert!(deployments(&desk, &ledger) > before);
+}
+
+#[test]
+fn a_host_shares_no_ledger_with_a_distant_release() {
+    let server = NatsServer::start("");
+    let (desk, ledger) = (Desk::new(&manifest("")), server.ledger("", "orders"));
+    let refusal = ["elder", "more than one release", "stop all hosts"];
+    let of_0_5 = json!({ "erases": true, "decompresses": true });
+    let numbers = [PROTOCOL - 2, PROTOCOL + 2].map(|number| json!({ "protocol": number }));
+    for fields in numbers.into_iter().chain([of_0_5.clone()]) {
+        beside_a_host(&server, fields, || {
+            manes(&desk, &ledger).arg("up").refuses(1, &refusal);
+        });
+    }
+    // A host that was started later might keep erased content.
+    let _up = Up::ready(manes(&desk, &ledger).arg("up"));
+    run(&desk, &ledger, &json!([])).ok();
+    beside_a_host(&server, of_0_5, || {
+        let compact = manes(&desk, &ledger).args(["compact", "--older-than", "0s"]);
+        compact.refuses(1, &refusal);
+    });
 }

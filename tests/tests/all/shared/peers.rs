@@ -304,3 +304,28 @@ fn answers_without_a_key_neither_hide_the_leader_nor_replace_it() {
     client.publish("manes.orders.end", "");
     stranger.join().expect("the stranger ends");
 }
+
+#[test]
+fn a_host_that_has_known_no_leader_takes_over_despite_an_unsigned_answer() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let (_first, leader, second) = two_machines(&ledger, "");
+    leader.terminate();
+    let mut stranger = server.client();
+    stranger.subscribe("manes.orders.leader");
+    stranger.await_server();
+    let stranger = std::thread::spawn(move || {
+        let claim =
+            json!({ "host": { "machine": "stranger", "process": 1 }, "leads": true, "last": 0 });
+        while let Some(reply) = stranger.message().reply {
+            stranger.publish(&reply, &claim.to_string());
+        }
+    });
+    let up = Up::ready(manes(&second, &ledger).arg("up"));
+    let mut client = server.client();
+    client.publish("manes.orders.leader", "");
+    stranger.join().expect("the stranger ends");
+    run(&second, &ledger, &json!([])).ok();
+    let said = up.terminate().stderr;
+    assert!(!said.contains("stranger"), "{said}");
+}

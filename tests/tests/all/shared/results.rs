@@ -44,7 +44,7 @@ fn one_more_role_is_one_more_record_and_a_new_leader_knows_all_results() {
             records.iter().map(|record| &record["body"]["results"])
         ))
     };
-    // A host of version 0.4.0 takes the results from the last record.
+    // A host that takes over takes the results from the last record.
     for (names, expected) in [
         ("x y", json!([["x.done"], ["a.out", "x.done", "y.done"]])),
         ("w x y", json!([["a.out", "w.done", "x.done", "y.done"]])),

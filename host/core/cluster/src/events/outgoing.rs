@@ -7,7 +7,7 @@ use super::{HEADERS_BYTES, failed, settings};
 use crate::nats::NatsServer;
 use crate::published::{Published, RUN_HEADER};
 use crate::server::{RECORD_HEADER, ServerError};
-use crate::settings::{is_modern, stream_of};
+use crate::settings::stream_of;
 use crate::sizes;
 use async_nats::jetstream::context::{PublishAckFuture, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
@@ -40,7 +40,7 @@ pub struct OutgoingEvents {
     /// True if the server has stored the last message. Otherwise a batch has only one, because `last` may be out of date, and because
     /// plain subscribers also get the messages that the stream refuses.
     is_in_step: bool,
-    /// It is 1 unless the manifest or the stream allows more, because its readers may pass all headers on to a stream that would obey them.
+    /// It is 1 unless the manifest allows more, because the stream's readers may pass all headers on to a stream that would obey them.
     batch_max: usize,
     /// The sequence number at which the present run begins, or 0 in the first one.
     run: u64,
@@ -89,7 +89,7 @@ impl OutgoingEvents {
             batch: Vec::new(),
             bytes: 0,
             is_in_step: false,
-            batch_max: batch.unwrap_or(if is_modern(found) { BATCH_EVENTS } else { 1 }),
+            batch_max: batch.unwrap_or(1),
             run,
         };
         Ok((outgoing, next))

@@ -9,7 +9,7 @@ use crate::address::partition_name;
 use crate::connect::failed;
 use crate::message::PART_BYTES;
 use crate::published::{Published, PublishedEvent};
-use crate::server::{ErasingServer, ServerError, persist};
+use crate::server::{ErasingServer, ServerError, check_protocols, persist};
 use crate::settings::{self, filler_subject, stream_of};
 use crate::stored;
 use async_nats::jetstream::ErrorCode;
@@ -126,8 +126,7 @@ impl NatsServer {
         settings::check_keeps_records(&found).map_err(ServerError::new)
     }
 
-    /// Adds the subject for filler to the stream of the log. Version 0.2.0 refuses the stream from then on. It would
-    /// take a log without its first block for an empty one.
+    /// Adds the subject for filler to the stream of the log.
     fn add_filler_subject(&self) -> Result<(), ServerError> {
         let filler = json!(filler_subject(&self.name));
         let mut settings = self.info(LOG, "/config", &json!({}))?;
@@ -212,12 +211,7 @@ impl NatsServer {
 
 impl ErasingServer for NatsServer {
     fn allow_erasure(&self) -> Result<(), ServerError> {
-        if let Some(old) = self.hosts()?.iter().find(|status| !status.erases) {
-            return Err(ServerError::new(format!(
-                "the host on {} has an older version of Manes, and would keep the content; upgrade or stop it",
-                old.host
-            )));
-        }
+        check_protocols(&self.hosts()?).map_err(ServerError::new)?;
         self.allow_write()?;
         // These requests remove nothing. They only show whether the server allows them.
         for stream in [&[LOG], self.event_streams(), &[ARCHIVE]].concat() {
@@ -229,11 +223,6 @@ impl ErasingServer for NatsServer {
         persist(|| self.check_archive())?;
         persist(|| self.archived(&Digest::default(), 0))?;
         persist(|| self.add_filler_subject())
-    }
-
-    fn compresses(&self) -> Result<bool, ServerError> {
-        Ok(settings::is_modern(&self.log_info()?.config)
-            && self.hosts()?.iter().all(|status| status.decompresses))
     }
 
     fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError> {

@@ -17,8 +17,6 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::io;
 
-/// The rule in the genesis record of a ledger that is packed by default. Older ledgers stay readable for older verifiers.
-pub(super) const PACKED: &str = "packed";
 /// The shortest repetitions in envelopes that become references: at an end of stored bytes, and within them.
 const ENVELOPE_PIECE_MIN: (usize, usize) = (20, 20);
 /// The same for bodies. References to the field names of older messages would scatter a new one, and each later turn would have to

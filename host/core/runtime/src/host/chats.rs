@@ -34,8 +34,6 @@ const WAITING_MAX: usize = 20;
 const ERASED: &str = "its state at that time was erased or changed; send a new message instead";
 const POSTPONED: &str =
     "the page has removed a turn, which agents still get while a later one is open";
-const UPGRADING: &str =
-    "the page has removed a turn, which agents still get while a host of an earlier version runs";
 const IRREMOVABLE: &str =
     "the page has removed a turn, which agents still get because the state before it was erased";
 const REWOUND: &str = "a turn was removed, so the state of a program went back to before it; the program gets only the messages and writes of the later turns";
@@ -222,9 +220,6 @@ impl Host {
             {
                 return Ok(Some(POSTPONED));
             }
-        }
-        if !removal.retold.is_empty() && self.older_host(super::Release::V0_4).await?.is_some() {
-            return Ok(Some(UPGRADING));
         }
         let (manifest, all, after) = (self.manifest(), all.to_vec(), removal.after);
         let restored = self.reading(move |ledger| edits::restored(ledger, &manifest, &all, after));

@@ -125,7 +125,6 @@ impl Host {
         components: LoadedComponents,
     ) -> Result<DeploymentPlan, HostError> {
         folder_grants::check(&manifest, &components.folders, &self.own)?;
-        self.check_older_hosts(&manifest).await?;
         let capability_grants: BTreeMap<String, Grants> = manifest
             .capability
             .iter()

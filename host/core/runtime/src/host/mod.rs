@@ -54,7 +54,7 @@ pub use error::HostError;
 pub use folder_grants::ProtectedFolders;
 pub use loading::{ApplyOutcome, LoadOutcome};
 pub use manes_api::CapabilityView;
-pub use older_hosts::{OtherHosts, Release};
+pub use older_hosts::OtherHosts;
 pub use prepared::{NamedComponents, PreparedManifest, Role};
 pub use reporting::with_manifest_line;
 pub use run::{Host, Submission, SubmissionReceipt};

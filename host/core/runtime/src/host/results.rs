@@ -1,8 +1,8 @@
 //! The results topics in deployment records.
 //!
 //! Each role adds a topic, so a new role would change all records if each had all topics. A deployment therefore depends only on the
-//! topics on which its agent can publish. The last record of an append has the others too, because a host that takes over, also one
-//! of version 0.4.0, reads them there.
+//! topics on which its agent can publish. The last record of an append has the others too, because a host that takes over
+//! reads them there.
 
 use manes_policy::grants::Grants;
 use manes_policy::topic::Pattern;

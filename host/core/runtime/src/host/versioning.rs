@@ -27,6 +27,7 @@ impl Host {
     /// # Errors
     /// Why it could not.
     pub async fn try_project(&self, project: &Digest) -> Result<(), HostError> {
+        self.hold_back("a changed project").await?;
         let (manifest, components) = self.load_project(project).await?;
         manifest.sendable_secrets(false).map_err(HostError::Other)?;
         self.plan(&*self.registry.lock().await, manifest, components)

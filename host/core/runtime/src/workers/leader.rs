@@ -4,13 +4,14 @@ mod counterpart;
 mod providers;
 mod session;
 
-use super::message::{AttemptId, FromWorker, PROTOCOL, Ticket, ToWorker};
+use super::message::{AttemptId, FromWorker, Ticket, ToWorker};
 use super::wire::open;
 use crate::activation::{ActivationError, AttemptOrder, Executed, HostContext};
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use manes_engine::deploy::Deployment;
 use manes_engine::shared::live_text::LiveText;
 use manes_format::ids::Digest;
+use manes_ledger::PROTOCOL;
 use session::{Connection, Session};
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -12,9 +12,6 @@ use manes_policy::grants::EffectClaims;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Changes with the messages, and with anything in a deployment that an older worker would not enforce.
-pub(super) const PROTOCOL: u32 = 9;
-
 /// What an adopted attempt must know before it goes on.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Adoption {

@@ -6,7 +6,7 @@ mod link;
 mod recorded;
 mod remote;
 
-use super::message::{AttemptMessage, FromWorker, PROTOCOL, Ticket, ToWorker, WorkerInfo};
+use super::message::{AttemptMessage, FromWorker, Ticket, ToWorker, WorkerInfo};
 use super::wire::open;
 use crate::Supplied;
 use crate::people::PeopleFactory;
@@ -20,6 +20,7 @@ use manes_engine::sandbox::engine::WasmEngine;
 use manes_engine::scheduling::slots::Slots;
 use manes_engine::scheduling::threads::AgentThreads;
 use manes_ledger::LedgerError;
+use manes_ledger::PROTOCOL;
 use manes_ledger::records::Records;
 use manes_system::System;
 use parking_lot::{Mutex, MutexGuard};

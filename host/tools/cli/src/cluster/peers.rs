@@ -5,7 +5,7 @@ use crate::output::print_note;
 use manes_cluster::{HostIdentity, HostObstacles, PeerService, SharedLedger, Term};
 use manes_engine::journal::LateOutcomes;
 use manes_format::ids::PublicKey;
-use manes_runtime::host::{Host, OtherHosts, Release};
+use manes_runtime::host::{Host, OtherHosts};
 use manes_runtime::workers::{LeaderError, Worker, WorkerEnd};
 use manes_server::{Gateway, StandbyDoor};
 use std::convert::Infallible;
@@ -28,7 +28,7 @@ const LAST_ANSWERS: Duration = Duration::from_secs(1);
 const RESIGN_MAX: Duration = Duration::from_millis(500);
 
 const NOT_ENROLLED: &str = "its key is not enrolled, or was revoked";
-const NO_LEADER: &str = "no leader accepts its connection; a leader of version 0.2.0 never does";
+const NO_LEADER: &str = "no leader accepts its connection";
 const OTHER_VERSION: &str = "the leader has another version of Manes or another kind of processor";
 
 /// A standby's end of the connections.
@@ -141,12 +141,9 @@ async fn end_of(term: u64, mut terms: watch::Receiver<Term>) {
 pub(crate) struct RunningHosts(pub(crate) SharedLedger);
 
 impl OtherHosts for RunningHosts {
-    fn older(&self, release: Release) -> Result<Option<String>, String> {
+    fn older(&self) -> Result<Option<String>, String> {
         let hosts = self.0.hosts().map_err(|error| error.to_string())?;
-        let older = hosts.iter().find(|status| match release {
-            Release::V0_4 => !status.decompresses,
-            Release::V0_5 => !status.counts_sums,
-        });
+        let older = hosts.iter().find(|status| status.is_older());
         Ok(older.map(|status| status.host.to_string()))
     }
 }

@@ -48,7 +48,7 @@ pub(crate) struct CannotLead(String);
 /// The state that a process keeps between the starts of its host, for example after a failure of the server.
 #[derive(Default)]
 pub(crate) struct StandbyHistory {
-    /// True after this process has seen a running leader: another host, or its own.
+    /// True after this process has seen a running leader, which may be its own host, or a host with an earlier protocol.
     has_seen_leader: AtomicBool,
     /// True after this process has had the copy open.
     has_used_copy: AtomicBool,
@@ -301,6 +301,11 @@ impl StandbyObserver for StandbyNotes {
         self.history.note_leader();
         self.read_deployments(snapshot.deployments);
         self.has_term(&snapshot.term);
+    }
+
+    /// This host then keeps the recorded agents, instead of applying files that the other one might misread.
+    fn meets_older_host(&mut self) {
+        self.history.note_leader();
     }
 
     fn replaces_silent_leader(&mut self) {

@@ -182,6 +182,7 @@ impl Host {
         registry: &mut Registry,
         plan: DeploymentPlan,
     ) -> Result<(), HostError> {
+        self.hold_back("a changed project").await?;
         let reads = self
             .context
             .providers

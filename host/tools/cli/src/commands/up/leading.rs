@@ -5,7 +5,7 @@ use super::partition;
 use super::process::{ClientServer, Process, STOPPING, Signals, WATCH};
 use crate::args::{Global, UpArgs};
 use crate::client::{self, HostClient};
-use crate::cluster::peers::{RunningHosts, Standbys};
+use crate::cluster::peers::Standbys;
 use crate::cluster::{health, outcomes};
 use crate::exit::{CommandExit, coded};
 use crate::observers::{ObserverLinks, Observers};
@@ -59,9 +59,6 @@ pub(super) async fn run(
     // This needs the ledger's lock, and must come before the first event is handled.
     let listener = socket::listen(&path)?;
     let (shared, address) = (process.parts.shared.clone(), paths::shared_ledger(global)?);
-    if let Some(shared) = &shared {
-        host.share_with(Arc::new(RunningHosts(shared.clone())));
-    }
     let metrics = process.metrics.as_ref().map(|(page, _)| page.clone());
     let observers = Observers::open(args, &host, metrics).await?;
     let links = ObserverLinks {
