@@ -217,7 +217,7 @@ impl Received {
             ending = Ending::Other("calls of tools, although it has none".to_owned());
         }
         if !state.parts.is_empty() || !state.calls.is_empty() {
-            turn.state = serde_json::to_string(&state).unwrap_or_default();
+            turn.state = manes_format::json::text(&state);
         }
         Ok(EndpointAnswer {
             turn,

@@ -52,6 +52,12 @@ impl AbsentBodies {
         self.missing.len() as u64
     }
 
+    /// All missing bodies, in ledger order.
+    #[must_use]
+    pub fn all_missing(&self) -> &[MissingBody] {
+        &self.missing
+    }
+
     /// The first missing bodies, at most ten.
     #[must_use]
     pub fn first_missing(&self) -> &[MissingBody] {

@@ -136,10 +136,7 @@ impl FlowFile {
     /// Returns the JSON form, with a line break at the end.
     #[must_use]
     pub fn to_json(&self) -> String {
-        // Strings, numbers and lists of them always have a JSON form.
-        serde_json::to_string(self)
-            .map(|text| text + "\n")
-            .unwrap_or_default()
+        crate::json::text(self) + "\n"
     }
 
     /// Checks the proof of every record, and that all of them belong to the flow.

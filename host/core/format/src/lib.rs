@@ -12,6 +12,7 @@ pub mod checkpoint;
 pub mod flow_file;
 pub mod history;
 pub mod ids;
+pub mod json;
 pub mod keys;
 pub mod next_step;
 pub mod packed;

@@ -335,10 +335,7 @@ impl Receipt {
     /// Returns the JSON form, indented, with a line break at the end.
     #[must_use]
     pub fn to_json(&self) -> String {
-        // Strings, numbers and lists of them always have a JSON form.
-        serde_json::to_string_pretty(self)
-            .map(|text| text + "\n")
-            .unwrap_or_default()
+        crate::json::indented(self) + "\n"
     }
 
     /// Checks the whole proof, from the genesis record to the checkpoint.

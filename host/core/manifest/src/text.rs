@@ -209,10 +209,7 @@ fn unless<T: Serialize + ?Sized>(left_out: bool, key: &str, value: &T) -> String
 #[must_use]
 pub fn line<T: Serialize + ?Sized>(key: &str, value: &T) -> String {
     // A value that was read from a manifest can always be written as TOML.
-    format!(
-        "{key} = {}\n",
-        inline(&serde_json::to_value(value).unwrap_or_default())
-    )
+    format!("{key} = {}\n", inline(&serde_json::json!(value)))
 }
 
 /// Writes a value in one line.

@@ -105,7 +105,7 @@ impl Answer {
             message.truncate(message.floor_char_boundary(ERROR_BYTES_MAX));
             message.push('…');
         }
-        let mut json = serde_json::to_string(&self).unwrap_or_default();
+        let mut json = manes_format::json::text(&self);
         if json.len() > to.bytes_max() {
             let why = format!(
                 "the flow is done, but its answer of {} bytes exceeds max_payload of the NATS server; raise \
@@ -116,7 +116,7 @@ impl Answer {
             self.status = Status::Failed;
             self.error
                 .get_or_insert_with(|| ApiError::new(ErrorCode::TooLarge, why));
-            json = serde_json::to_string(&self).unwrap_or_default();
+            json = manes_format::json::text(&self);
         }
         let error = self.error.map(|error| error.code.status());
         to.answer(self.flow, error, json).await;

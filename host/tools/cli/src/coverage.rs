@@ -155,6 +155,10 @@ impl Coverage {
 /// The options with which a command runs. They name a partition if the command concerns only one.
 pub(crate) fn narrow(global: Global, command: &CliCommand) -> anyhow::Result<Global> {
     let coverage = Coverage::of(command);
+    // The doctor reports the fault of the manifest itself.
+    if !matches!(coverage, Coverage::Nothing) && !matches!(command, CliCommand::Doctor) {
+        paths::check_ledger_is_known(&global)?;
+    }
     match (&coverage, global.partition) {
         (Coverage::Host, _) | (Coverage::Nothing | Coverage::Routed | Coverage::Version, None) => {
             return Ok(global);

@@ -6,6 +6,8 @@ use anyhow::Context as _;
 use manes_cluster::{AddressError, SharedAddress};
 use manes_ledger::LedgerOptions;
 use manes_runtime::manifest::{Partition, text_file};
+use std::fs::File;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 pub(crate) use manes_runtime::opening::paths::home;
@@ -48,6 +50,56 @@ pub(crate) fn service(global: &Global) -> anyhow::Result<Option<SharedAddress>> 
 fn in_manifest(manifest: &Path, key: &str) -> Option<toml::Value> {
     let text = text_file::read(manifest).ok()?;
     toml::from_str::<toml::Table>(&text).ok()?.remove(key)
+}
+
+/// Refuses a manifest that may name a ledger, but cannot say which. The command would use the default folder, which may hold another one.
+pub(crate) fn check_ledger_is_known(global: &Global) -> anyhow::Result<()> {
+    if global.ledger.is_some() {
+        return Ok(());
+    }
+    let read = File::open(&global.manifest)
+        .and_then(|file| text_file::read_bytes(file, text_file::BYTES_MAX));
+    let why = match read {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        Err(error) => error.to_string(),
+        Ok(bytes) => {
+            match text_file::decode(&bytes).map(|text| (text.parse::<toml::Table>(), text)) {
+                Ok((Ok(keys), _)) if keys.get("ledger").is_none_or(toml::Value::is_str) => {
+                    return Ok(());
+                }
+                Ok((Ok(_), _)) => "`ledger` is not a text".to_owned(),
+                Ok((Err(error), text)) if has_ledger_line(&text) => {
+                    // The line itself may contain a password.
+                    let before = error.span().and_then(|span| text.get(..span.start));
+                    let line = before.unwrap_or_default().matches('\n').count() + 1;
+                    format!("line {line}: {}", error.message())
+                }
+                Err(error) if has_ledger_line(&String::from_utf8_lossy(&bytes)) => {
+                    error.to_string()
+                }
+                Ok((Err(_), _)) | Err(_) => return Ok(()),
+            }
+        }
+    };
+    Err(usage(format!(
+        "cannot tell which ledger {} names: {why}; correct the file, or name the ledger with --ledger",
+        global.manifest.display()
+    )))
+}
+
+/// True if a line of an invalid manifest seems to have the key `ledger`.
+fn has_ledger_line(text: &str) -> bool {
+    let is_key = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    // UTF-16 that cannot be decoded has a zero beside each letter.
+    let text = text.replace('\0', "");
+    text.lines().any(|line| {
+        let mut words = line
+            .split('#')
+            .next()
+            .unwrap_or_default()
+            .split(|c| !is_key(c));
+        words.find(|word| !word.is_empty()) == Some("ledger")
+    })
 }
 
 /// How the manifest wants the ledger to be written.

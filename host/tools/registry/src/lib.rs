@@ -200,7 +200,7 @@ pub async fn push(
         layer_digests: vec![format!("sha256:{}", Digest::of(&component))],
         component: ComponentWorld::of(&component)?,
     };
-    let config = serde_json::to_vec(&config).unwrap_or_default();
+    let config = manes_format::json::text(&config).into_bytes();
     let config = Config::new(config, CONFIG_TYPE.to_owned(), None);
     let layers = [ImageLayer::new(component, LAYER_TYPE.to_owned(), None)];
     let annotations = BTreeMap::from([(SECTION.to_owned(), section.to_owned())]);

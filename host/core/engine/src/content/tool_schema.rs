@@ -92,12 +92,12 @@ pub fn inner_schemas(schema: &mut Map<String, Json>) -> Vec<&mut Json> {
 /// Checks arguments against the schema of a tool. A part of the schema that makes no sense checks nothing.
 ///
 /// # Errors
-/// The differences.
+/// The differences, or that the schema is not JSON.
 pub fn check(schema: &str, arguments: &Json) -> Result<(), String> {
     if !arguments.is_object() {
         return Err("the arguments are not a JSON object".to_owned());
     }
-    let Some(validator) = validator(schema) else {
+    let Some(validator) = validator(schema)? else {
         return Ok(());
     };
     validator.validate(arguments).map_err(|first| {
@@ -152,24 +152,29 @@ fn explained(error: &ValidationError<'_>) -> String {
 }
 
 /// Building a validator takes much longer than using it, so the validators of small schemas are kept.
-fn validator(schema: &str) -> Option<Arc<Validator>> {
+/// `None` if there is no schema, or if it says that it is only a guide.
+fn validator(schema: &str) -> Result<Option<Arc<Validator>>, String> {
     static KEPT: Mutex<BTreeMap<String, Arc<Validator>>> = Mutex::new(BTreeMap::new());
     let kept = || KEPT.lock();
     if let Some(validator) = kept().get(schema) {
-        return Some(validator.clone());
+        return Ok(Some(validator.clone()));
     }
-    let written: Json = serde_json::from_str(schema).unwrap_or_default();
+    if schema.trim().is_empty() {
+        return Ok(None);
+    }
+    let written: Json = serde_json::from_str(schema)
+        .map_err(|error| format!("the schema of the tool is not JSON, so no call can be checked: {error}; correct its `parameters`"))?;
     if written
         .get("description")
         .is_some_and(|text| text == UNCHECKED)
     {
-        return None;
+        return Ok(None);
     }
     // OpenAPI's `nullable` is no error for a validator, which would ignore it.
     let exact = jsonschema::validator_for(&written)
         .ok()
         .filter(|_| !schema.contains("\"nullable\""));
-    let validator = Arc::new(exact.or_else(|| jsonschema::validator_for(&tidied(written)).ok())?);
+    let validator = Arc::new(exact.map_or_else(|| lenient_validator(written), Ok)?);
     // A short pattern can compile to megabytes, and a reference can grow with the data that it checks.
     if schema.len() <= KEPT_SCHEMA_BYTES_MAX
         && !["pattern", "Ref\"", "ref\"", "\\u"]
@@ -182,7 +187,23 @@ fn validator(schema: &str) -> Option<Arc<Validator>> {
         }
         kept.insert(schema.to_owned(), validator.clone());
     }
-    Some(validator)
+    Ok(Some(validator))
+}
+
+/// If even the tidied schema does not compile, the required names and the fields that compile are still checked.
+fn lenient_validator(schema: Json) -> Result<Validator, String> {
+    let schema = tidied(schema);
+    jsonschema::validator_for(&schema).or_else(|_| {
+        let fields = schema.get("properties").and_then(Json::as_object).cloned();
+        let mut fields = fields.unwrap_or_default();
+        fields.retain(|_, field| jsonschema::validator_for(field).is_ok());
+        let required = schema.get("required").cloned().unwrap_or_else(|| json!([]));
+        jsonschema::validator_for(&json!({ "properties": fields, "required": required })).map_err(
+            |error| {
+                format!("the schema of the tool is invalid, so no call can be checked: {error}")
+            },
+        )
+    })
 }
 
 /// The schema in a form that providers of models accept: an object with `properties`, in the current draft.

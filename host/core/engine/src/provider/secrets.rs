@@ -318,10 +318,9 @@ pub(crate) fn hide(
         let mut hider = Hider::new(secrets.clone());
         hider.held.extend_from_slice(value.as_bytes());
         let hidden = hider.take_all();
-        if hidden != value.as_bytes()
-            && let Ok(hidden) = HeaderValue::from_bytes(&hidden)
-        {
-            *value = hidden;
+        if hidden != value.as_bytes() {
+            *value =
+                HeaderValue::from_bytes(&hidden).unwrap_or_else(|_| HeaderValue::from_static("*"));
         }
     }
     response.map(|body| {

@@ -116,16 +116,19 @@ impl Provider for FunctionInstance {
                 function: &tool.function.id,
                 ..call
             };
+            let unreadable = |error: serde_json::Error| {
+                ProviderFailure::Trap(format!("the arguments of {name} cannot be read: {error}"))
+            };
             match tool.is_command() {
                 true => {
-                    self.run(call, serde_json::from_str(arguments).unwrap_or_default())
+                    self.run(call, serde_json::from_str(arguments).map_err(unreadable)?)
                         .await
                 }
                 false => {
                     self.apply(
                         call,
                         tool,
-                        &serde_json::from_str(arguments).unwrap_or_default(),
+                        &serde_json::from_str(arguments).map_err(unreadable)?,
                     )
                     .await
                 }
@@ -135,7 +138,7 @@ impl Provider for FunctionInstance {
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Deserialize)]
 struct CommandArguments {
     args: Option<Vec<String>>,
     input: Option<String>,

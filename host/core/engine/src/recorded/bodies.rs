@@ -224,7 +224,7 @@ impl QuestionBody {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let json = |value: &Json| Item::from_json(value).to_bytes();
-        let approvers = serde_json::to_value(&self.approvers).unwrap_or_default();
+        let approvers = json!(self.approvers);
         let mut parts = vec![
             ("about", Item::Text(self.about.clone()).to_bytes()),
             ("origins", json(&json!(self.origins))),

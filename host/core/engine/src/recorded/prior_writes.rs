@@ -124,7 +124,12 @@ impl PriorWrites {
                         answer: AnswerBody::decode(entry.body.as_deref()),
                         groups: groups.clone(),
                     };
-                    self.answers.insert(*key, answer);
+                    // An approval that has lost its changes must not count for the original arguments. People are asked again.
+                    let is_whole =
+                        entry.envelope.arguments.is_none() || answer.answer.arguments.is_some();
+                    if is_whole || status != AnswerStatus::Approved {
+                        self.answers.insert(*key, answer);
+                    }
                 }
                 _ if entry
                     .envelope

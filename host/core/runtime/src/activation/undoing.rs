@@ -126,11 +126,11 @@ pub(crate) fn leave_to_original(copied: &mut [RecordedCall]) {
         if let RecordedOutcome::Returned(outcome) = &mut call.outcome
             && let Some(workflow) =
                 workflow_read(&call.function, outcome).filter(Workflow::can_undo)
-            && let Ok(setting) = serde_json::to_string(&Workflow {
+        {
+            let setting = manes_format::json::text(&Workflow {
                 inherited: Some(count),
                 ..workflow
-            })
-        {
+            });
             *outcome = Item::Array(vec![Item::Text(setting)]).to_bytes();
         }
     }

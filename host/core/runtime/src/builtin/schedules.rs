@@ -62,7 +62,7 @@ pub(crate) fn write(name: &str, section: &ScheduleSection) -> String {
         topic: section.topic.to_string(),
         data: section.data.to_string(),
     };
-    serde_json::to_string(&schedule).unwrap_or_default()
+    manes_format::json::text(&schedule)
 }
 
 /// The schedules of agents as a capability. They are entries of this memory.

@@ -69,7 +69,7 @@ fn credentials(global: &Global, address: &SharedAddress) -> anyhow::Result<Crede
     }
     let servers = address.servers();
     let file = paths::home()?.join(SERVERS);
-    let known = std::fs::read_to_string(&file).unwrap_or_default();
+    let known = files::read_or_empty(&file)?;
     if known.lines().any(|known| known == servers) {
         return Ok(credentials);
     }

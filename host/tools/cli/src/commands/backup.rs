@@ -101,7 +101,9 @@ async fn save(global: &Global, target: &Path) -> anyhow::Result<Backup> {
         context::check_place(&folder, found)?;
     }
     // The copy must extend this checkpoint. It is read first, because a running host keeps writing.
-    let head = super::verify::stored_head(global)?.and_then(|head| String::from_utf8(head).ok());
+    let head = super::verify::stored_head(global)?;
+    // A damaged one must fail the verification.
+    let head = head.map(|head| String::from_utf8_lossy(&head).into_owned());
     let copied = copy(&folder, target).map_err(|error| match error {
         OpenError::NoLedger { .. } => context::missing_ledger_error(&folder),
         OpenError::NotALedger { .. } => not_empty(target),

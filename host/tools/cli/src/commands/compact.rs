@@ -34,7 +34,7 @@ pub(crate) async fn compact(global: &Global, args: &CompactArgs) -> anyhow::Resu
     if parts.len() > 1 {
         partitions::check_whole(&parts)?;
     }
-    let mut absent = shared::absent_servers(&parts).unwrap_or_default();
+    let mut absent = shared::absent_servers(if dry_run { &[] } else { &parts })?;
     let mut hosts = Vec::new();
     for part in &parts {
         if part.partition.is_some() && HostClient::find(part).await?.is_none() {

@@ -32,8 +32,7 @@ pub(crate) async fn forget(global: &Global, args: ForgetArgs) -> anyhow::Result<
             manes_runtime::manifest::home_of(Some(user), parts.len().try_into()?)
         );
     }
-    let mut absent =
-        shared::absent_servers(if args.dry_run { &[] } else { &parts }).unwrap_or_default();
+    let mut absent = shared::absent_servers(if args.dry_run { &[] } else { &parts })?;
     let mut reply = request(global, user, args.dry_run || !args.yes).await?;
     if reply.known && !args.dry_run && !args.yes {
         print_note!("this erases {user:?} for good:\n{}", contents(&reply));

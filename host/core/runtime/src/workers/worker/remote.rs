@@ -110,13 +110,27 @@ impl RemoteInstance {
             .await
             .0
         {
-            Reply::Answer(answer) => ProviderAnswer {
-                outcome: self.take(answer.outcome, result).await,
-                notes: answer
+            Reply::Answer(answer) => {
+                let outcome = self.take(answer.outcome, result).await;
+                let (outcome, notes) = match answer
                     .notes
-                    .and_then(|notes| serde_json::from_str(&notes).ok()),
-                cost: answer.cost,
-            },
+                    .as_deref()
+                    .map(serde_json::from_str)
+                    .transpose()
+                {
+                    Ok(notes) => (outcome, notes),
+                    // They may say that a failed call has written.
+                    Err(error) => {
+                        let why = format!("the leader's notes on the call cannot be read: {error}");
+                        (Err(ProviderFailure::Unknown(why)), None)
+                    }
+                };
+                ProviderAnswer {
+                    outcome,
+                    notes,
+                    cost: answer.cost,
+                }
+            }
             other => Err(ProviderFailure::Trap(other.refusal())).into(),
         }
     }

@@ -59,7 +59,7 @@ pub(super) fn imports(
     resolve: &Resolve,
     interfaces: &[InterfaceId],
 ) -> anyhow::Result<String> {
-    let before = std::fs::read_to_string(folder.join(IMPORTS)).unwrap_or_default();
+    let before = crate::files::read_or_empty(&folder.join(IMPORTS))?;
     let existing = before
         .lines()
         .filter_map(|line| line.trim().strip_prefix("import ")?.strip_suffix(';'));
