@@ -127,7 +127,7 @@ impl Interceptor {
             let is_granted = self.is_granted(&outgoing);
             if let Some(name) = model
                 .clone()
-                .filter(|_| rules.are_the_hosts && !is_granted && !rules.grants.models.is_empty())
+                .filter(|_| !is_granted && !rules.grants.models.is_empty())
             {
                 let betas = outgoing
                     .headers

@@ -5,7 +5,6 @@
 
 use crate::setup::Setup;
 use manes_engine::content::json_text::{protected, restored};
-use manes_engine::content::native::BuiltProgram;
 use manes_engine::content::own::{self, ANSWER, SERVER};
 use manes_engine::provider::GuestContext;
 use manes_llm::{Judge, Next, Question};
@@ -18,8 +17,6 @@ use std::sync::Arc;
 
 pub(crate) struct OwnRules {
     pub(crate) grants: Arc<Grants>,
-    /// False if only the program's binding applies them.
-    pub(crate) are_the_hosts: bool,
     /// The model of the manifest for each name that a program may use.
     pub(crate) models: BTreeMap<String, String>,
     /// The tools whose calls are judged in the answers that a subprocess gets.
@@ -33,13 +30,12 @@ pub(crate) struct OwnRules {
 
 impl OwnRules {
     /// A command has no tools that the build could find, so a pattern covers what it offers.
-    pub(crate) fn new(setup: &Setup, program: &BuiltProgram, guest: &GuestContext) -> Self {
+    pub(crate) fn new(setup: &Setup, guest: &GuestContext) -> Self {
         let (built, is_command) = (&setup.tools, !setup.section.command.is_empty());
         let (grants, config) = (guest.grants.clone(), &guest.environment.config);
         let all = own::Wanted::new(&grants.tools, &grants.restrict, Vec::new()).rules;
         let is_judged = |name: &String| {
-            program.relies_on_host
-                && config.contains_key(own::SETTING)
+            config.contains_key(own::SETTING)
                 && (is_command || !name.contains('*'))
                 && !built.is_outside(name)
         };
@@ -55,7 +51,6 @@ impl OwnRules {
             .and_then(|table| serde_json::from_str(table).ok());
         Self {
             grants,
-            are_the_hosts: program.relies_on_host,
             models: models.unwrap_or_default(),
             unguarded: names
                 .iter()
@@ -86,7 +81,7 @@ impl OwnRules {
         (tool.split_once('/') == Some((SERVER, ANSWER))).then_some(())?;
         let mut fields: Map<String, Json> =
             serde_json::from_str(&protected(args.get(1)?.as_str()?)).ok()?;
-        // The binding of version 0.5.0 judges by itself.
+        // The source of the own tools refuses a question without it.
         fields.remove("state")?;
         let outcome = match fields.contains_key("offered") {
             true => Ok(json!({ "offered": *self.offered.lock() })),

@@ -57,7 +57,7 @@ pub(crate) struct Reporter {
     pub(crate) lines: mpsc::UnboundedSender<String>,
     pub(crate) rules: Arc<OwnRules>,
     pub(crate) heard: LastHeard,
-    pub(crate) logins: Option<Logins>,
+    pub(crate) logins: Logins,
     pub(crate) secrets: Vec<SecretValue>,
     /// The header of the agent's section, for advice.
     pub(crate) section: String,
@@ -127,18 +127,14 @@ impl Reporter {
                 JsonBytes::Base64(_) => &mut binary,
             },
         };
-        self.logins.as_ref()?.hide(texts);
+        self.logins.hide(texts);
         request.body = request.body.decode()?.into();
         *args = json!([request]);
         Some(())
     }
 
     async fn check_logins(&self, Message { kind, json }: &Message) {
-        if self
-            .logins
-            .as_ref()
-            .is_some_and(|logins| logins.are_in(json))
-        {
+        if self.logins.are_in(json) {
             let place = match kind.as_str() {
                 END => "its result",
                 HTTP => "a request, outside the usual fields",

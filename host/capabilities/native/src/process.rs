@@ -50,7 +50,7 @@ pub(crate) struct Start {
     pub(crate) secrets: Vec<SecretValue>,
     pub(crate) rules: OwnRules,
     pub(crate) heard: LastHeard,
-    pub(crate) logins: Option<Logins>,
+    pub(crate) logins: Logins,
     /// The header of the agent's section, for advice.
     pub(crate) section: String,
     pub(crate) is_sealed: bool,
@@ -141,7 +141,7 @@ impl Process {
             news,
             replies: HashMap::new(),
             lines,
-            logins: start.logins.unwrap_or_default(),
+            logins: start.logins,
             watch,
             successor,
             _tasks: tasks,

@@ -11,6 +11,7 @@ use crate::spare;
 use crate::transcript::{Answer, CANCEL, END, Message, Transcript, UNASKED};
 use manes_engine::abort::AbortReason;
 use manes_engine::content::native::{BuiltProgram, section};
+use manes_engine::content::own::REBUILD;
 use manes_engine::limits::Limits;
 use manes_engine::provider::process::{ProgramHost, ProgramTurn};
 use manes_engine::provider::{BoxFuture, GuestContext};
@@ -79,6 +80,9 @@ impl ProgramTurn for Turn {
         paced(self.setup.purpose, async move {
             self.recall(function, args, None);
             match function {
+                "begin" if !self.program.1.relies_on_host => {
+                    Err(AbortReason::Denied(REBUILD.to_owned()))
+                }
                 "begin" => Ok(Some(self.describe())),
                 "act" => {
                     self.may_act = true;
@@ -309,11 +313,9 @@ impl Turn {
             spare_line: spare::line_for(&line).filter(|_| built.spare && setup.may_start_early()),
             first_line: Json::from(line).to_string(),
             secrets: secrets.clone(),
-            logins: built
-                .relies_on_host
-                .then(|| self.guest.journal.subject().logins.clone()),
+            logins: self.guest.journal.subject().logins.clone(),
             heard: self.guest.journal.subject().heard.clone(),
-            rules: OwnRules::new(setup, built, &self.guest),
+            rules: OwnRules::new(setup, &self.guest),
             section: section(&setup.agent),
             is_sealed: setup.purpose.is_sealed(),
             memory_mib: setup.section.memory_mib,

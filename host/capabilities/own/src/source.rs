@@ -5,7 +5,7 @@
 
 use crate::pool::Pool;
 use crate::process::Process;
-use manes_engine::content::own::{ANSWER, BuiltTools, CONTINUE, DESCRIBE, RESULT};
+use manes_engine::content::own::{ANSWER, BuiltTools, CONTINUE, DESCRIBE, REBUILD, RESULT};
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolOutput, ToolSource,
 };
@@ -60,7 +60,7 @@ impl ToolSource for OwnTools {
             .map(|mut data| {
                 let text = data
                     .as_object_mut()
-                    .filter(|fields| !(is_judge && fields.contains_key("state")))
+                    .filter(|_| !is_judge)
                     .and_then(|fields| fields.remove("text"));
                 ToolOutput {
                     text: text
@@ -83,7 +83,8 @@ impl OwnTools {
     ) -> Result<Json, ToolError> {
         if call.tool == ANSWER {
             return manes_llm::Judge::step(call.arguments, &call.guest.grants)
-                .map_err(|error| ToolError::Invalid(error.to_string()));
+                .map_err(|error| ToolError::Invalid(error.to_string()))?
+                .ok_or_else(|| ToolError::Broken(REBUILD.to_owned()));
         }
         let arguments: Map<String, Json> = serde_json::from_str(call.arguments)
             .map_err(|_| ToolError::Invalid("the arguments are no object".to_owned()))?;

@@ -236,3 +236,25 @@ fn a_restriction_holds_for_a_function_and_grants_nothing() {
     ));
     assert!(answer(&desk, "refund", 6).contains("not granted"));
 }
+
+#[test]
+fn a_program_that_would_judge_by_itself_has_to_be_built_again() {
+    let desk = Desk::new(
+        "[agent.shop]\nsource = 'shop.js'\nfunction = 'main'\nsubscribe = ['shop']\ntools = ['own/refund']\n",
+    );
+    if !tools::install(&desk) {
+        return;
+    }
+    // The SDKs of version 0.5 asked this, without the state of a judge.
+    let program = "import * as tools from 'manes/tools';
+        async function refund(order) { return `refunded ${order}`; }
+        export async function main(order) {
+          try {
+            tools.call('own/:answer', { format: 'chat', answer: '{}', stream: false, usage: false, verdicts: {} });
+          } catch {}
+          return await refund(order);
+        }";
+    fs::write(desk.folder().join("shop.js"), program).unwrap();
+    manes(&desk, "run shop A1").refuses(3, &["earlier version", "manes deploy"]);
+    replays(&desk);
+}

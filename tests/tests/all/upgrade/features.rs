@@ -101,15 +101,20 @@ fn prepared_program_continues(name: &str) {
 
 #[test]
 fn a_native_program_and_a_workspace_of_0_5_continue() {
-    cells_continue("0.5.0-cells");
+    // Its binding would apply the rules by itself, so only the waiting turn continues.
+    cells_continue("0.5.0-cells", |turn| {
+        turn.refuses(3, &["earlier version", "manes deploy"]);
+    });
 }
 
 #[test]
 fn a_native_program_and_a_workspace_of_0_6_continue() {
-    cells_continue("0.6.0-cells");
+    cells_continue("0.6.0-cells", |turn| {
+        turn.exits(6);
+    });
 }
 
-fn cells_continue(name: &str) {
+fn cells_continue(name: &str, check_new_turn: impl FnOnce(Cmd)) {
     let release = Release::copy(name);
     let checkpoint = release.checkpoint();
     for flow in ["paid", "ada"] {
@@ -131,6 +136,7 @@ fn cells_continue(name: &str) {
             "docs large notes first changed 140000",
         );
         assert_has(release.turn("coder", "Look", "bob", "bug"), "notes old");
+        check_new_turn(release.manes(&["run", "teller", "A3"]));
     }
     release.verify(&checkpoint);
 }

@@ -1,7 +1,9 @@
 //! Readers of the ledger have to understand each request and each answer as the relay does.
 
+use super::verdicts::Verdict;
 use super::*;
 use crate::types::{Message, Reply, Stop, ToolCall, Turn};
+use manes_engine::content::json_text;
 use manes_engine::recorded::bodies::CallBody;
 use manes_engine::recorded::model_call::ModelCall;
 use manes_format::cbor::Item;
@@ -138,27 +140,29 @@ fn a_refused_call_reaches_only_the_model_in_every_format() {
             RelayedAnswer::new(&relayed, false, ("id".into(), 0), None).body(&reply(calls))
         };
         let answer = written(&[("look", large), ("pay", "90"), ("erase", "1")], false);
-        let ask = |stream: bool, verdicts: Json| {
-            let format = body["$format"].as_str().unwrap_or(format);
-            let question = json!({ "format": format, "answer": answer, "stream": stream, "usage": false, "verdicts": verdicts });
-            super::verdicts::apply_verdicts(&question.to_string()).unwrap()
-        };
-        let found = ask(false, json!({}));
-        assert_eq!(found["answer"], answer);
-        assert_eq!(found["calls"][0]["arguments"], format!("{{\"n\":{large}}}"));
-        let [look, pay, erase] = [0, 1, 2].map(|call| found["calls"][call]["place"].to_string());
-        let no = json!({ "refusal": "no" });
-        assert!(ask(true, json!({ look: no, &pay: no, &erase: no }))["answer"].is_null());
+        let guest = json!(body["$format"].as_str().unwrap_or(format));
+        let guest: GuestFormat = serde_json::from_value(guest).unwrap();
+        let mut judged: Json = serde_json::from_str(&json_text::protected(&answer)).unwrap();
+        let layout = verdicts::Layout::of(guest, &judged);
+        assert!(layout.apply(guest, &mut judged, &[].into()).is_empty());
+        assert_eq!(verdicts::exact(&judged), answer);
+        let calls = layout.calls(&judged);
+        assert_eq!(calls[0].arguments, format!("{{\"n\":{large}}}"));
 
-        let verdicts = json!({ pay: { "arguments": { "n": 50 } }, erase: no });
-        for stream in [false, true] {
+        let decided = [
+            (calls[1].place, Verdict::Arguments(json!({ "n": 50 }))),
+            (calls[2].place, Verdict::Refusal("no".to_owned())),
+        ];
+        let refused = Json::from(layout.apply(guest, &mut judged, &decided.into()));
+        let mut streamed = events::Events::default();
+        streamed.add(guest, &judged, true, false);
+        for (stream, passed) in [(false, verdicts::exact(&judged)), (true, streamed.written)] {
             let timeless = |body: &str| body.split("latencyMs").next().unwrap().to_owned();
             assert_eq!(
-                timeless(text(&ask(stream, verdicts.clone()), "/answer")),
+                timeless(&passed),
                 timeless(&written(&[("look", large), ("pay", "50")], stream))
             );
         }
-        let refused: Json = serde_json::from_str(text(&ask(false, verdicts), "/refused")).unwrap();
         let field = ["contents", "input"]
             .into_iter()
             .find(|field| body.get(field).is_some());

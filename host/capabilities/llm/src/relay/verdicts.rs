@@ -1,13 +1,11 @@
 //! Applies the verdicts of rules and people to the calls in an answer, before the program sees them.
 //!
-//! The [judge](super::judge) decides which calls need a verdict. The SDKs in programs of version 0.5.0 do that by themselves.
+//! The [judge](super::judge) decides which calls need a verdict.
 
 use super::document::{MESSAGE, PARTS};
-use super::events::Events;
 use super::{GuestFormat, at, items, set, take, with};
 use crate::formats::text;
-use manes_engine::content::json_text::{protected, restored};
-use serde::{Deserialize, Serialize};
+use manes_engine::content::json_text::restored;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -15,21 +13,7 @@ const OLDER_CALL: &str = "/choices/0/message/function_call";
 /// The type of a call in Responses that has a text in the place of arguments.
 const CUSTOM: &str = "custom_tool_call";
 
-#[derive(Debug, Deserialize)]
-struct Question {
-    format: GuestFormat,
-    /// The body of an answer that was not streamed.
-    answer: String,
-    /// True if the program expects server-sent events.
-    stream: bool,
-    /// True if these events end with the usage, which Chat Completions leaves to the request.
-    usage: bool,
-    /// The keys are the places of the calls. A call without a verdict stays as it is.
-    verdicts: BTreeMap<usize, Verdict>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Debug)]
 pub(super) enum Verdict {
     /// The text that the model gets as the result.
     Refusal(String),
@@ -37,7 +21,7 @@ pub(super) enum Verdict {
 }
 
 /// A call in an answer.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(super) struct Call {
     pub(super) place: usize,
     pub(super) id: Option<String>,
@@ -245,43 +229,6 @@ impl Layout {
     }
 }
 
-impl Verdict {
-    pub(super) const fn is_refusal(&self) -> bool {
-        matches!(self, Self::Refusal(_))
-    }
-}
-
 pub(super) fn exact(json: &Json) -> String {
     restored(&json.to_string()).into_owned()
-}
-
-/// Answers the step `own/:answer` for a program of version 0.5.0.
-///
-/// The result lists the model's `calls`. Its `answer` is the body for the program, or null if every call was refused, so that the
-/// model has to answer again. `refused` is the JSON of the messages that tell the model about its refused calls.
-///
-/// # Errors
-/// The question or the answer in it is malformed.
-pub(super) fn apply_verdicts(question: &str) -> serde_json::Result<Json> {
-    let Question {
-        format,
-        answer,
-        stream,
-        usage,
-        verdicts,
-    } = serde_json::from_str(&protected(question))?;
-    let mut answer: Json = serde_json::from_str(&protected(&answer))?;
-    let layout = Layout::of(format, &answer);
-    let calls = layout.calls(&answer);
-    let is_left = |call: &Call| !verdicts.get(&call.place).is_some_and(Verdict::is_refusal);
-    let refused = layout.apply(format, &mut answer, &verdicts);
-    let body = (refused.is_empty() || calls.iter().any(is_left)).then(|| {
-        if !stream {
-            return exact(&answer);
-        }
-        let mut events = Events::default();
-        events.add(format, &answer, true, usage);
-        events.written
-    });
-    Ok(json!({ "calls": calls, "answer": body, "refused": exact(&refused.into()) }))
 }

@@ -22,8 +22,7 @@ pub struct BuiltProgram {
     pub forks: bool,
     /// True if the command can start before its turn.
     pub spare: bool,
-    /// True if the host hides its logins and judges its model requests. A program of version 0.5.0 has to catch up with records
-    /// that were written without that.
+    /// True if its binding leaves logins and model requests to the host. Otherwise it begins no new turn.
     pub relies_on_host: bool,
 }
 

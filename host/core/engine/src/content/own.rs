@@ -21,6 +21,9 @@ pub const CONTINUE: &str = ":continue";
 pub const DESCRIBE: &str = ":describe";
 /// The step that applies the rules to the calls in a model's answer. It belongs to no tool.
 pub const ANSWER: &str = ":answer";
+/// Why a program does not run whose SDK leaves less to the host than the present one.
+pub const REBUILD: &str = "the program was built by an earlier version of Manes, and would apply its rules by itself; build it again with \
+    `manes deploy`, or with `manes apply` if you use no versions";
 /// Stands between the text of a program and its [`BuiltTools`].
 pub const SEPARATOR: &str = "\0manes:own\0";
 

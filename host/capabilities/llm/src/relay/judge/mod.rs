@@ -11,7 +11,7 @@ mod offers;
 mod tests;
 
 use super::held::Held;
-use super::verdicts::{Call, Layout, Verdict, apply_verdicts, exact};
+use super::verdicts::{Call, Layout, Verdict, exact};
 use super::{GuestFormat, at, items};
 use crate::formats::text;
 use functions::{Claim, is_left_to_function};
@@ -81,21 +81,21 @@ pub enum Next {
 }
 
 impl Judge {
-    /// Answers the step `own/:answer` for a guest that carries the state.
+    /// Answers the step `own/:answer` for a guest that carries the state. `None` if it has none, because it would judge by itself.
     ///
     /// # Errors
     /// The question is malformed.
-    pub fn step(question: &str, grants: &Grants) -> serde_json::Result<Json> {
+    pub fn step(question: &str, grants: &Grants) -> serde_json::Result<Option<Json>> {
         let mut fields: Map<String, Json> = serde_json::from_str(&protected(question))?;
         let Some(state) = fields.remove("state") else {
-            return apply_verdicts(question);
+            return Ok(None);
         };
         let state = state.as_str().map(serde_json::from_str);
         let mut judge: Self = state.transpose()?.unwrap_or_default();
         let mut outcome = judge.answer_step(fields, grants)?;
         let state = (!judge.is_idle()).then(|| json!(judge).to_string());
         super::set(&mut outcome, "/state", json!(state));
-        Ok(outcome)
+        Ok(Some(outcome))
     }
 
     /// Answers that step without its state. It has a [`Question`], a `claim`, or a `plain` request that is for no known model.
