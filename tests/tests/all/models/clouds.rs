@@ -315,8 +315,8 @@ fn the_address_is_that_of_the_makers_sdk_or_the_host_says_why_not() {
         (
             "uses = 'bedrock_api/m'",
             "AWS_BEARER_TOKEN_BEDROCK=k\nAWS_REGION=eu-west-1",
-            "bedrock-runtime.us-east-1.amazonaws.com",
-            "eu-west-1",
+            "bedrock-runtime.eu-west-1.amazonaws.com",
+            "",
         ),
         (
             keyed,

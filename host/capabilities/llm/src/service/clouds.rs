@@ -39,17 +39,8 @@ impl Service {
             Some(CloudAuth::Google) => Some(Identity::of_google(machine())),
             None => None,
         };
-        // In the forms of earlier releases, only the host's own variables count. A `.env` may name a region for another purpose.
-        let is_earlier_form = identity.is_none()
-            && (self.provider == "bedrock_api"
-                || (self.is_vertex() && std::env::var_os("VERTEX_PROJECT_ID").is_some()));
         let variable = |name: &str| {
-            let value = match is_earlier_form {
-                true => std::env::var(name)
-                    .ok()
-                    .filter(|_| !name.starts_with("GOOGLE")),
-                false => dotenv::credential(folder, name).ok(),
-            };
+            let value = dotenv::credential(folder, name).ok();
             value.filter(|value| !value.is_empty())
         };
         let warn =
@@ -80,12 +71,11 @@ impl Service {
             let of_sdk = bedrock_settings(&machine(), section.profile.clone()).await;
             match identity.as_ref().and_then(Identity::region) {
                 Some(region) => of_bedrock(region, &of_sdk?)?,
-                // With an API key, only these variables have ever chosen the address.
+                // With an API key, only these variables choose the address.
                 None => {
-                    let own = |name| variable(name).filter(|_| !is_earlier_form);
                     let settings = BedrockSettings {
-                        endpoint: own("AWS_ENDPOINT_URL_BEDROCK_RUNTIME"),
-                        uses_fips: own("AWS_USE_FIPS_ENDPOINT")
+                        endpoint: variable("AWS_ENDPOINT_URL_BEDROCK_RUNTIME"),
+                        uses_fips: variable("AWS_USE_FIPS_ENDPOINT")
                             .is_some_and(|fips| fips.eq_ignore_ascii_case("true")),
                         ..BedrockSettings::default()
                     };
