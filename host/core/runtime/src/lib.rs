@@ -17,6 +17,7 @@ pub mod host;
 pub mod ids;
 #[cfg(test)]
 mod ledger_builder;
+mod legacy;
 pub mod opening;
 pub mod page;
 mod people;

@@ -107,6 +107,12 @@ fn once_is_refused_where_it_would_have_no_effect() {
 fn another_grouping_is_the_same_value_and_one_command_frees_it() {
     let service = Service::new(RULE);
     service.manes("run clerk 112-4481920-5523417").ok();
+    let entries = service.manes("memory list once/").json();
+    assert_eq!(
+        entries.to_string().matches("\"once/").count(),
+        1,
+        "{entries}"
+    );
     service.edit("tools = [", "tools = [\"shop/*\"]\nrestrict = [");
     let denial = service.manes("run clerk 1124481920-5523417").ok().stderr;
     assert_eq!(service.refunds(), 1);

@@ -23,7 +23,7 @@ pub struct UsedValue {
     pub rule: String,
     /// The hash that all spellings of the value share.
     pub identity: Digest,
-    /// The hash of this spelling, which is the only one that version 0.4.0 reads and writes.
+    /// The hash of this spelling, under which an old ledger may have the value.
     pub spelling: Digest,
 }
 

@@ -3,6 +3,7 @@
 
 use crate::activation::HostContext;
 use crate::activation::memory_writer::MemoryWriter;
+use crate::legacy;
 use manes_engine::journal::MemoryChange;
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
@@ -20,9 +21,6 @@ pub const WITNESSED: &str = "once/";
 struct FirstCall {
     flow: FlowId,
     call: Digest,
-    /// True in the second entry of a value, under its spelling. Only a host of version 0.4.0 needs it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    is_copy: bool,
 }
 
 /// The flow that has used a value, if this record notes that.
@@ -99,10 +97,10 @@ async fn changes(
 ) -> Result<BTreeMap<String, MemoryChange>, OnceError> {
     let entries = context.memory.entries().await.map_err(failed)?;
     let mut changes = BTreeMap::new();
-    let hashes = claim
-        .values
-        .iter()
-        .flat_map(|value| [(value, value.identity), (value, value.spelling)]);
+    let hashes = claim.values.iter().flat_map(|value| {
+        let digests = std::iter::once(value.identity).chain(legacy::once_spelling(value));
+        digests.map(move |digest| (value, digest))
+    });
     for (value, digest) in hashes {
         let key = format!(
             "{ONCE}{}",
@@ -115,8 +113,8 @@ async fn changes(
             .transpose()
             .map_err(failed)?;
         let is_own = first.as_ref().is_some_and(|first| first.call == claim.call);
-        // A copy does not count, so that an operator has to remove only one entry.
-        if let Some(first) = first.filter(|first| !is_own && !first.is_copy) {
+        let is_copy = (entry.as_ref()).is_some_and(|entry| legacy::is_once_copy(&entry.value));
+        if let Some(first) = first.filter(|_| !is_own && !is_copy) {
             let why = format!(
                 "{}, and flow {} has already called it with this value",
                 value.rule,
@@ -127,10 +125,11 @@ async fn changes(
         let own = FirstCall {
             flow,
             call: claim.call,
-            is_copy: digest != value.identity,
         };
         let value = match (step, is_own) {
-            (OnceStep::Take, false) => Some(serde_json::json!(own).to_string()),
+            (OnceStep::Take, false) if digest == value.identity => {
+                Some(serde_json::json!(own).to_string())
+            }
             (OnceStep::GiveBack, true) => None,
             _ => continue,
         };
