@@ -38,12 +38,10 @@ pub(crate) struct CallAssembly {
     calls: Vec<OpenCall>,
 }
 
-/// True if [`CallAssembly::finish`] has made up this id. Records of version 0.4.0 contain such ids in the form `call#NAME#1`.
+/// True if [`CallAssembly::finish`] has made up this id.
 pub(crate) fn is_spare_id(id: &str) -> bool {
-    id.starts_with("call#")
-        || id
-            .strip_prefix('c')
-            .is_some_and(|rest| rest.len() == 8 && rest.bytes().all(|byte| byte.is_ascii_digit()))
+    id.strip_prefix('c')
+        .is_some_and(|rest| rest.len() == 8 && rest.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 impl OpenCall {

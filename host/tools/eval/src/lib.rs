@@ -10,6 +10,7 @@
 pub mod cases;
 pub mod comparisons;
 mod exchange;
+mod legacy;
 mod sign_test;
 
 pub use sign_test::SignTest;

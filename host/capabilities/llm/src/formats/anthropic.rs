@@ -3,6 +3,7 @@
 use super::{WireRequest, append, count, list, present, text};
 use crate::calls::CallPiece;
 use crate::error::EndpointError;
+use crate::legacy;
 use crate::prompt::{Entry, Part, Prompt, SentResult, SentTurn, StatePart};
 use crate::received::Received;
 use crate::types::{Attachment, Usage};
@@ -169,12 +170,8 @@ fn file(file: &Attachment) -> Json {
 
 /// The blocks of a turn in the order in which the model has written them.
 pub(super) fn assistant(turn: &SentTurn, prompt: &Prompt, ids: &mut CallIds) -> Vec<Json> {
-    // Records of version 0.2.0 have the reasoning and its signatures apart.
-    let signed = turn.state.reasoning().zip(turn.state.signatures());
-    let signed = signed.map(
-        |(text, signature)| json!({ "type": "thinking", "thinking": text, "signature": signature }),
-    );
-    let thinking = signed.chain(turn.state.blocks(&["thinking", "redacted_thinking"]));
+    let blocks = turn.state.blocks(&["thinking", "redacted_thinking"]);
+    let thinking = legacy::thinking(&turn.state).chain(blocks);
     let places = turn.state.places.iter().copied().chain(repeat((0, 0)));
     let thinking = thinking
         .zip(places)

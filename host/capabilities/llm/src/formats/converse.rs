@@ -3,6 +3,7 @@
 use super::anthropic::{self, CallIds};
 use super::{WireRequest, present, text, unfit};
 use crate::error::EndpointError;
+use crate::legacy;
 use crate::prompt::{Entry, Part, Prompt, SentResult, SentTurn, pictures_of};
 use crate::schema::FIELD;
 use crate::types::Attachment;
@@ -261,12 +262,7 @@ impl<'a> Conversation<'a> {
 
     /// Bedrock refuses calls and results in a request that offers no tools, so they then become texts.
     fn turn(&mut self, turn: &SentTurn) -> Vec<Json> {
-        // Records of version 0.4.0 store hidden reasoning as a signature without a text.
-        let hidden = turn
-            .state
-            .signatures()
-            .filter(|_| turn.state.reasoning().next().is_none());
-        let hidden = hidden.map(|data| json!({ "type": "redacted_thinking", "data": data }));
+        let hidden = legacy::hidden_thinking(&turn.state);
         let blocks = hidden.chain(anthropic::assistant(turn, self.prompt, &mut self.ids));
         let rewritten = |block: Json| match text(&block, "/type") {
             // Models that do not sign their reasoning refuse to get it back.

@@ -3,6 +3,7 @@
 use super::{WireRequest, count, list, present, text};
 use crate::calls::{CallPiece, is_spare_id};
 use crate::error::EndpointError;
+use crate::legacy;
 use crate::prompt::{Entry, Part, Prompt, SentTurn, pictures_of};
 use crate::received::{Ending, Received};
 use crate::types::Usage;
@@ -68,7 +69,7 @@ let response = json!({
 
 /// Newer models match a response to its call by the id. A server that has sent no id gets none back.
 fn sent_id(id: &str, takes_ids: bool) -> Option<&str> {
-    (takes_ids && !is_spare_id(id)).then_some(id)
+    (takes_ids && !is_spare_id(id) && !legacy::is_spare_id(id)).then_some(id)
 }
 
 /// Models before Gemini 3 take a number of tokens instead of a level.
