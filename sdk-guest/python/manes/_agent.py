@@ -5,7 +5,7 @@ import json
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Sequence
 from typing import Any, TypeVar
 
-from manes import _coroutines, _data, _event, log
+from manes import _coroutines, _data, _event
 from manes._event import Draft, Event
 from manes._failure import Reject
 
@@ -57,7 +57,8 @@ class Agent:
     def handle(self, event: Event) -> list[Draft]:
         """Calls the handler for an event, and returns the events to emit.
 
-        Raises Reject if the data does not match the type of the handler.
+        Raises Reject if the data does not match the type of the handler, or if the handler creates
+        an event and returns None.
         """
         handler = self._handler(event.topic)
         parameters = inspect.signature(handler, eval_str=True).parameters.values()
@@ -70,7 +71,10 @@ class Agent:
         if result is None:
             if _event.created:
                 # A common mistake: `emit(…)` without `return`.
-                log.warn(f"{handler.__name__} does not return its event for {_event.created[0]}")
+                raise Reject(
+                    f"{handler.__name__} does not return its event for {_event.created[0]}; "
+                    "write `return emit(…)`, or `return []` to drop the event"
+                )
             return []
         return [result] if isinstance(result, Draft) else list(result)
 

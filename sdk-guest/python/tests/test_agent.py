@@ -116,15 +116,21 @@ def test_text_and_bytes():
         testing.run(agent, "any")
 
 
-def test_an_event_that_is_not_returned_leads_to_a_warning():
+def test_an_event_that_is_not_returned_rejects_its_cause():
     agent = Agent("forgetful")
 
     @agent.on("a")
     def forget():
         emit("b", None)
 
-    assert testing.run(agent, "a") == []
-    assert testing.log() == [testing.Line("warn", "forget does not return its event for b")]
+    @agent.on("c")
+    def drop() -> list[object]:
+        emit("b", None)
+        return []
+
+    with pytest.raises(Reject, match="forget does not return its event for b; write `return emit"):
+        testing.run(agent, "a")
+    assert testing.run(agent, "c") == []
 
 
 def test_mistakes_of_the_author_are_explained():
