@@ -20,6 +20,9 @@ const arrays = {
   f64: Float64Array,
 };
 
+/** A number of another component that JavaScript has rounded. */
+export class Inexact extends RangeError {}
+
 /** Returns what a value of a simple type must be, if it is something else. */
 function expected(value, type) {
   if (type === 'bool') return typeof value === 'boolean' ? undefined : 'a boolean';
@@ -29,8 +32,9 @@ function expected(value, type) {
   if (type.startsWith('f')) return typeof value === 'number' ? undefined : 'a number';
   if (!Number.isInteger(value)) return 'a whole number';
   const count = 2 ** Number(type.slice(1)); // 256 for u8 and s8
-  const least = type.startsWith('u') ? 0 : -count / 2;
-  const most = least + count - 1;
+  const isSigned = type.startsWith('s');
+  const least = isSigned ? Math.max(-count / 2, Number.MIN_SAFE_INTEGER) : 0;
+  const most = Math.min((isSigned ? count / 2 : count) - 1, Number.MAX_SAFE_INTEGER);
   return value < least || value > most ? `from ${least} to ${most}` : undefined;
 }
 
@@ -48,9 +52,9 @@ export function check(value, type, must) {
  */
 function copy(value, type, path, place, simple) {
   const part = (item, inner, step) => copy(item, inner, path + step, place, simple);
-  const must = (form, found = value, step = '') => {
+  const must = (form, found = value, step = '', Kind = TypeError) => {
     const problem = found === undefined ? 'is missing' : `must be ${form}, not ${brief(found)}`;
-    throw new TypeError(`${place(path + step)} ${problem}`);
+    throw new Kind(`${place(path + step)} ${problem}`);
   };
   const oneOf = (names) => `one of ${names.map((name) => `"${name}"`).join(' ')}`;
 
@@ -77,10 +81,21 @@ function copy(value, type, path, place, simple) {
     if (!Object.hasOwn(inner, tag)) must(oneOf(Object.keys(inner)), tag, '.tag');
     return inner[tag] === null ? { tag } : { tag, val: part(val, inner[tag], '.val') };
   }
-  const fields = Object.entries(inner);
-  return Object.fromEntries(
-    fields.map(([name, field]) => [name, part(value[name], field, `.${name}`)]),
-  );
+  const record = {};
+  for (const [name, field] of Object.entries(inner)) {
+    const given = value[name];
+    try {
+      record[name] = part(given, field, `.${name}`);
+    } catch (error) {
+      if (!(error instanceof Inexact)) throw error;
+      // The code may never read this field, such as a time in nanoseconds.
+      const get = () => {
+        throw error;
+      };
+      Object.defineProperty(record, name, { get, enumerable: true });
+    }
+  }
+  return record;
 }
 
 /** Returns the arguments for a function. */

@@ -191,7 +191,7 @@ class Bindings {
     const text = [...types, ...calls].join('\n');
     const large = ['u64', 's64'].filter((type) => new RegExp(`\\b${type}\\b`).test(text));
     const aliases = large.map((type) =>
-      documented(['A whole number. It is exact only up to 2 ** 53.'], `type ${type} = number;`),
+      documented(['A whole number below 2 ** 53. Others are errors.'], `type ${type} = number;`),
     );
     return [
       '// Written by `manes build`. Changes will be lost.\n',

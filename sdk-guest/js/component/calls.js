@@ -1,9 +1,9 @@
 // Calls between this component and others.
 //
-// The engine reads and returns a `u32` as a signed number, and stops at half of a surrogate pair.
+// The engine reads and returns a `u32` or `u64` as a signed number, rounds one of 64 bits, and stops at half of a surrogate pair.
 
 import { printStack, SHOW_STACK_ID } from '../stacks.js';
-import { argumentsOf, check, resultOf } from '../values.js';
+import { argumentsOf, check, Inexact, resultOf } from '../values.js';
 
 function toEngine(value, type, must) {
   check(value, type, must);
@@ -11,13 +11,23 @@ function toEngine(value, type, must) {
   return type === 'string' ? value.toWellFormed() : value;
 }
 
-const fromEngine = (value, type) => (type === 'u32' ? value >>> 0 : value);
+/** @type {(value: any, type: string, must: Function) => unknown} */
+function fromEngine(value, type, must) {
+  if (type === 'u32') return value >>> 0;
+  if (type !== 'u64' && type !== 's64') return value;
+  const number = type === 'u64' && value < 0 ? value + 2 ** 64 : value;
+  const form = 'exact in JavaScript, so below 2 ** 53 or declared as a string in the WIT';
+  return Number.isSafeInteger(number) ? number : must(form, number, '', Inexact);
+}
 
 /** Returns a function of another component, which checks its arguments. */
 export const imported = (name, types, call) =>
   function checked(...given) {
     const result = call.apply(this, argumentsOf(name, types, given, toEngine));
-    if (name === 'start' && types.result === 'u64' && result === SHOW_STACK_ID) printStack();
+    if (name === 'start' && types.result === 'u64' && result === SHOW_STACK_ID) {
+      printStack();
+      return result;
+    }
     return resultOf(name, types, result, fromEngine);
   };
 

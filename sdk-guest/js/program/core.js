@@ -37,23 +37,11 @@ async function fromAsync(items, change = (item) => item) {
   return array;
 }
 
-// The engine would ignore a time zone, and so tell the wrong time.
-for (const name of /** @type {const} */ ([
-  'toLocaleString',
-  'toLocaleDateString',
-  'toLocaleTimeString',
-])) {
-  const format = Date.prototype[name];
-  /** @type {(this: Date, locale: unknown, options?: { timeZone?: string }) => string} */
-  const inUtc = function (_locale, { timeZone = 'UTC' } = {}) {
-    if (timeZone !== 'UTC')
-      throw absence(`the sandbox has no time zone ${timeZone}, only UTC`, RangeError);
-    return format.call(this);
-  };
-  install(Date.prototype, { [name]: inUtc });
-}
-
-warnOfLocales(isBuilding, () => (isServer() ? '' : `. ${NATIVE_LINE}`));
+warnOfLocales(
+  isBuilding,
+  () => (isServer() ? '' : `. ${NATIVE_LINE}`),
+  (problem) => absence(problem, RangeError),
+);
 if ('manesReadsLastMatch' in globalThis) rememberMatches();
 install(Array, { fromAsync });
 install(Date.prototype, { constructor: Date });

@@ -51,7 +51,7 @@ test('an interface gets types, imports and mocks', () => {
     types,
     `// Written by \`manes build\`. Changes will be lost.
 
-/** A whole number. It is exact only up to 2 ** 53. */
+/** A whole number below 2 ** 53. Others are errors. */
 type u64 = number;
 
 export interface Order {

@@ -15,7 +15,9 @@ test('a wrong argument is a TypeError with its place', () => {
     ['bool', null, '(x) must be a boolean, not null'],
     ['char', 'ab', '(x) must be one character, not "ab"'],
     ['u8', 256, '(x) must be from 0 to 255, not 256'],
-    ['u64', -1, '(x) must be from 0 to 18446744073709552000, not -1'],
+    ['u64', -1, '(x) must be from 0 to 9007199254740991, not -1'],
+    ['u64', 2 ** 53, '(x) must be from 0 to 9007199254740991, not 9007199254740992'],
+    ['s8', -129, '(x) must be from -128 to 127, not -129'],
     ['s64', 5n, '(x) must be a whole number, not 5n'],
     [{ list: 'u64' }, [1, 1.5], '(x[1]) must be a whole number, not 1.5'],
     [{ list: 'u64' }, 'text', '(x) must be a list, not "text"'],
@@ -43,7 +45,7 @@ test('other values pass, and a u32 is signed in the engine', () => {
   };
   const large = 3_000_000_000;
   const bytes = new Uint8Array(2);
-  const given = [[{ name: 'a\ud800', count: large }], bytes, { tag: 'account', val: 2 ** 60 }];
+  const given = [[{ name: 'a\ud800', count: large }], bytes, { tag: 'account', val: 2 ** 53 - 1 }];
   const call = imported('f', types, (items, ...others) => {
     assert.deepEqual(items, [{ name: 'a\ufffd', count: large | 0, note: null }]);
     assert.deepEqual(others, given.slice(1));
@@ -55,6 +57,24 @@ test('other values pass, and a u32 is signed in the engine', () => {
   assert.throws(() => double(-1), {
     message: 'double: the result must be a whole number, not 4294967294.5',
   });
+});
+
+test('a rounded number of 64 bits is never used', () => {
+  const error = { name: 'RangeError', message: /^f: the result.* below 2 \*\* 53/ };
+  /** @type {(result: unknown, value: unknown) => any} */
+  const returned = (result, value) => imported('f', { params: [], result }, () => value)();
+  assert.throws(() => returned('u64', 2 ** 53), error);
+  assert.throws(() => returned('u64', -2), error);
+  assert.throws(() => returned({ list: 's64' }, [1, -(2 ** 60)]), error);
+  assert.equal(returned('s64', -2), -2);
+
+  const type = { record: { id: 'u64', timeNs: 'u64' } };
+  const order = returned(type, { id: 7, timeNs: 2 ** 60 });
+  assert.equal(order.id, 7);
+  assert.throws(() => order.timeNs, error);
+  assert.throws(() => JSON.stringify(order), error);
+  const cancel = imported('cancel', { params: [['order', type]] }, () => assert.fail('called'));
+  assert.throws(() => cancel(order), error);
 });
 
 test('a mock gets and returns only values of the right type', () => {

@@ -67,17 +67,6 @@ pub(super) async fn add(global: &Global, args: WitAddArgs) -> anyhow::Result<Com
     }
     explain(&folder, &added, &languages);
     suggest_section(global, &args.file)?;
-    let has_long_numbers = written.values().any(|text| {
-        text.split(|c: char| !c.is_alphanumeric())
-            .any(|word| word == "u64" || word == "s64")
-    });
-    let is_script =
-        |language: &Language| matches!(language, Language::JavaScript | Language::TypeScript);
-    if has_long_numbers && languages.iter().any(is_script) {
-        print_note!(
-            "the interface has numbers of 64 bits; in JavaScript they are exact only up to 9007199254740991"
-        );
-    }
     Ok(CommandExit::Done)
 }
 
