@@ -106,13 +106,10 @@ async fn copy_ledger(global: &Global, address: &str) -> anyhow::Result<(LedgerId
         Some(_) => restore(&target, &server)?,
         None => move_folder(global, &target, &server)?,
     };
-    if source.is_none()
-        && is_backup(&paths::ledger(global))
-        && let Err(error) = record_restore(&target).await
-    {
-        print_note!(
-            "cannot record that the ledger comes from a backup: {error:#}. Its open flows may repeat writes; check `manes flows` before you start a host"
-        );
+    if source.is_none() && is_backup(&paths::ledger(global)) {
+        record_restore(&target).await.context(
+            "the ledger is on the server, but it is not marked as restored, so its open flows could repeat their writes; repeat this command before you start a host",
+        )?;
     }
     drop(copying);
     let sent = (id, records);
