@@ -6,13 +6,16 @@ use crate::patch::{is_git, listed};
 use crate::tree::{Fate, Node, WORKSPACE};
 use crate::unpack::Unpacker;
 use manes_ledger::records::Records;
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::os::fd::AsFd as _;
-use std::path::{Component, Path};
+use std::path::{Component, Path, PathBuf};
 
 /// A file with such a name is in the folder until all others are, so it also remains after a kill.
 const MARKER: &str = "EXPORT-IS-INCOMPLETE-";
+/// The ending of a file that git must not use before a person has read it.
+const UNREAD: &str = ".from-workspace";
 const NAMES_BYTES: usize = 1000;
 
 #[derive(Debug, Default)]
@@ -38,7 +41,8 @@ fn entries(state: &State) -> impl Iterator<Item = (&Path, &Path, &Node)> {
 /// `Unusable` if the folder is neither. The files may also be erased, or the disk may fail.
 pub fn export(records: &impl Records, step: u64, folder: &Path) -> Result<Exported> {
     let state = State::read(records, step)?;
-    let warnings = warnings(&State::read(records, state.template)?, &state);
+    let template = State::read(records, state.template)?;
+    let warnings = warnings(&template, &state);
     match fs::read_dir(folder).map(|mut content| content.next().is_none()) {
         Ok(true) => {}
         Err(error) if error.kind() == ErrorKind::NotFound => fs::create_dir_all(folder)?,
@@ -60,17 +64,45 @@ pub fn export(records: &impl Records, step: u64, folder: &Path) -> Result<Export
         warnings,
         ..Exported::default()
     };
-    for (whole, _, node) in entries(&state) {
+    let mut write = |whole: &Path, node: &Node, from: &State| -> Result<()> {
         unpacker.add(whole, node, |digest| {
-            state
-                .chunk(records, digest)
+            from.chunk(records, digest)
                 .inspect(|chunk| exported.bytes += chunk.len() as u64)
         })?;
         exported.files += u64::from(!node.is_folder());
+        Ok(())
+    };
+    let mut set_aside = BTreeSet::new();
+    for (whole, path, node) in entries(&state) {
+        let original = template.tree.get(whole);
+        if !is_set_aside(path, original, node) {
+            write(whole, node, &state)?;
+            continue;
+        }
+        if let Some(original) = original.filter(|original| !original.is_folder()) {
+            write(whole, original, &template)?;
+        }
+        let mut aside = PathBuf::from(whole);
+        while state.tree.contains_key(&aside) || !set_aside.insert(aside.clone()) {
+            aside.as_mut_os_string().push(UNREAD);
+        }
+        write(&aside, node, &state)?;
     }
     unpacker.finish()?;
     fs::remove_file(marker.path())?;
     Ok(exported)
+}
+
+fn is_work_of_commands(original: Option<&Node>, node: &Node) -> bool {
+    matches!(
+        Fate::of(original, Some(node)),
+        Some(Fate::Added | Fate::Changed)
+    )
+}
+
+/// True if a command could make git start a program through this file. A shell's prompt or an editor runs git unasked.
+fn is_set_aside(path: &Path, original: Option<&Node>, node: &Node) -> bool {
+    !node.is_folder() && steers_git(path) && is_work_of_commands(original, node)
 }
 
 /// True for settings and hooks, and for the files that make git look for them elsewhere.
@@ -81,8 +113,13 @@ fn steers_git(path: &Path) -> bool {
             .any(|known| name.eq_ignore_ascii_case(known))
     };
     let is_sample = path.extension().is_some_and(|ending| ending == "sample");
+    // A branch can have any name.
+    let in_git = path.iter().rev().take_while(|name| !is_git(name)).last();
+    let is_branch = in_git.is_some_and(|first| first == "refs" || first == "logs");
     path.file_name().is_some_and(is_git)
-        || (!is_sample && path.iter().skip_while(|name| !is_git(name)).any(is_setting))
+        || (!is_sample
+            && !is_branch
+            && path.iter().skip_while(|name| !is_git(name)).any(is_setting))
 }
 
 /// After a name, `..` can lead anywhere, because that name may be another link.
@@ -103,11 +140,10 @@ fn may_lead_out(link: &Path, target: &Path) -> bool {
 fn warnings(template: &State, state: &State) -> Vec<String> {
     let (mut settings, mut links) = (Vec::new(), Vec::new());
     for (whole, path, node) in entries(state) {
-        if matches!(
-            Fate::of(template.tree.get(whole), Some(node)),
-            Some(Fate::Added | Fate::Changed)
-        ) {
-            settings.extend(steers_git(path).then_some(path));
+        let original = template.tree.get(whole);
+        if is_set_aside(path, original, node) {
+            settings.push(path);
+        } else if is_work_of_commands(original, node) {
             links.extend(
                 matches!(node, Node::Link { target } if may_lead_out(path, target.as_ref()))
                     .then_some(path),
@@ -116,7 +152,7 @@ fn warnings(template: &State, state: &State) -> Vec<String> {
     }
     let found = [
         (
-            "commands have changed files that can make git start programs, so read them before you run git there",
+            "commands have changed files that can make git start programs, so their versions end in .from-workspace; read them before you rename them",
             settings,
         ),
         (

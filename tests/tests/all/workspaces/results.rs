@@ -220,6 +220,34 @@ fn an_export_stays_in_its_folder_and_warns() {
 }
 
 #[test]
+fn git_uses_no_setting_or_hook_that_a_command_has_written() {
+    let Some(coder) = Coder::new("") else { return };
+    coder.write("checkout/.git/config", "# mine\n");
+    let command = "cd .git; mkdir -p hooks refs/heads; echo theirs | tee -a config hooks/pre-commit refs/heads/config; \
+                   echo decoy > config.from-workspace; cd ..; mkdir sub; echo 'gitdir: ../x' > sub/.git";
+    let (flow, _) = coder.turn("", json!([command]));
+    let out = coder.desk.folder().join("out");
+    coder
+        .manes(&format!("workspace export {flow}"))
+        .arg(&out)
+        .ok();
+    for (file, content) in [
+        (".git/config", Some("# mine\n")),
+        (
+            ".git/config.from-workspace.from-workspace",
+            Some("# mine\ntheirs\n"),
+        ),
+        (".git/hooks/pre-commit", None),
+        (".git/hooks/pre-commit.from-workspace", Some("theirs\n")),
+        (".git/refs/heads/config", Some("theirs\n")),
+        ("sub/.git", None),
+    ] {
+        let found = std::fs::read_to_string(out.join(file)).ok();
+        assert_eq!(found.as_deref(), content, "{file}");
+    }
+}
+
+#[test]
 fn commands_and_changes_are_shown_as_text() {
     let Some(coder) = Coder::new("") else { return };
     let up = coder.up();
