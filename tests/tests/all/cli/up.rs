@@ -439,22 +439,30 @@ fn new_sections_of_the_manifest_are_loaded_swapped_and_unloaded_while_the_host_r
 }
 
 #[test]
-fn a_command_says_that_the_running_host_has_another_manifest() {
+fn work_for_one_manifest_never_goes_to_the_host_of_its_sibling() {
     let desk = Desk::csv();
     let _up = desk.up();
-    let other = desk.folder().join("other.toml");
-    std::fs::write(&other, "").expect("a file");
-    let run = Cmd::reading(&desk).args([
-        "run",
-        "csv.question",
-        &question_data("how many rows?", "penguins.csv"),
-    ]);
-    let ran = run.arg("--manifest").arg(&other).ok();
-    assert!(
-        ran.stderr.contains("other.toml is ignored"),
-        "{}",
-        ran.stderr
+    let question = question_data("how many rows?", "penguins.csv");
+    let with = |file: &str, args: &[&str]| {
+        let other = desk.folder().join(file);
+        std::fs::create_dir_all(other.parent().expect("a folder")).expect("a folder");
+        std::fs::write(&other, "").expect("a file");
+        Cmd::reading(&desk).args(args).arg("--manifest").arg(other)
+    };
+    let (run, emit) = (
+        ["run", "csv.question", &question],
+        ["emit", "csv.question", &question],
     );
+    for args in [&run[..], &emit, &["apply"]] {
+        with("staging.toml", args).refuses(2, &["staging.toml is ignored", "--ledger DIR"]);
+    }
+    assert_eq!(
+        with("staging.toml", &["flows"]).json(),
+        serde_json::json!([])
+    );
+    // The manifest of a checkout elsewhere reaches this host only by naming its ledger.
+    let ran = with("checkout/manes.toml", &run).ok();
+    assert!(ran.stderr.contains("is ignored"), "{}", ran.stderr);
 }
 
 #[test]

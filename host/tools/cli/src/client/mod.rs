@@ -55,6 +55,8 @@ pub(crate) struct RunningHost {
     global: Global,
     /// The number of partitions in the host's service.
     partitions: u32,
+    /// The file with which the host was started, on its machine.
+    manifest: Option<PathBuf>,
 }
 
 /// Where a running host listens.
@@ -179,6 +181,8 @@ impl HostClient {
         }
         if let (Some(theirs), Ok(ours)) = (host.manifest, global.manifest.canonicalize())
             && theirs != ours
+            // A deployment sends the manifest of the command.
+            && changing != Changing::Version
         {
             print_note!(
                 "the running host uses the manifest {}; {} is ignored",
@@ -195,6 +199,23 @@ impl HostClient {
             drift::print(&drift, changing);
         }
         Ok(Some(running))
+    }
+
+    /// Refuses a running host with another manifest of the same folder. Such variants share their ledger by default, so work
+    /// that is meant for one would run with the servers and rules of the other.
+    pub(crate) fn check_manifest(self) -> anyhow::Result<Self> {
+        if let Self::Running(host) = &self
+            && !self.is_on_another_machine()
+            && let (Some(theirs), Ok(ours)) = (&host.manifest, host.global.manifest.canonicalize())
+            && *theirs != ours
+            && theirs.parent() == ours.parent()
+        {
+            let (theirs, ours) = (theirs.display(), ours.display());
+            return Err(usage(format!(
+                "nothing was sent; to use that host, write --manifest {theirs}; to run {ours}, give it a ledger of its own with --ledger DIR"
+            )));
+        }
+        Ok(self)
     }
 
     /// Connects to a leader that has appeared while this command tried to lead. Without one, returns `error`.
@@ -241,6 +262,7 @@ impl HostClient {
             address,
             global: global.clone(),
             partitions: host.partitions,
+            manifest: host.manifest.clone(),
         };
         (Self::Running(Box::new(running)), host)
     }

@@ -100,13 +100,14 @@ async fn send_load(
 /// manifest.
 async fn running(global: &Global, changing: Changing<'_>) -> anyhow::Result<HostClient> {
     let running = HostClient::running(global, changing).await?;
-    running.ok_or_else(|| {
+    let running = running.ok_or_else(|| {
         let ledger = paths::ledger(global);
         usage(format!(
             "no host is running on {}; start one with `manes up`",
             ledger.display()
         ))
-    })
+    })?;
+    running.check_manifest()
 }
 
 fn print(global: &Global, name: &str, reply: &LoadReply, action: &str) {

@@ -22,7 +22,7 @@ pub(crate) async fn mcp(global: &Global) -> anyhow::Result<CommandExit> {
             "the manifest offers no tools; add a section [expose.NAME] with `topic` and `description`",
         ));
     }
-    let host = Arc::new(HostClient::open(global).await?);
+    let host = Arc::new(HostClient::open(global).await?.check_manifest()?);
     let tools = render::count(sections.len() as u64, "tool");
     print_note!("ready: {tools} for the client at standard input");
     let flows = FlowTools {

@@ -39,7 +39,7 @@ const RETRIES_DELAY: Duration = Duration::from_millis(500);
 /// Submits an event, waits for the end of its flow, and prints the results.
 pub(crate) async fn run(global: &Global, args: RunArgs) -> anyhow::Result<CommandExit> {
     let event = event(args.event, Some(args.timeout.saturating_mul(1000)))?;
-    let host = HostClient::open(global).await?;
+    let host = HostClient::open(global).await?.check_manifest()?;
     let last_words = interrupt::with_last_words()?;
     let begun = |flow: FlowId| {
         let (id, options) = (flow.short(), options(global));
@@ -218,7 +218,7 @@ pub(crate) async fn emit(global: &Global, args: EmitArgs) -> anyhow::Result<Comm
     let submitted = event(args.event, None)?;
     let running = HostClient::running(global, Changing::Nothing).await?;
     let host = match running {
-        Some(running) => running,
+        Some(running) => running.check_manifest()?,
         None => HostClient::idle(global).await?,
     };
     let is_deferred = !matches!(host, HostClient::Running(_));
