@@ -59,6 +59,7 @@ fn main() -> ExitCode {
     runtime.shutdown_background();
     manes_native::close();
     match ended {
+        Ok(CommandExit::Done) if service::has_partial_list() => CommandExit::Failed.into(),
         Ok(exit) => exit.into(),
         Err(error) => {
             print_note!("manes: {}", render::error(&error));

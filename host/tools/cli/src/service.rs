@@ -9,9 +9,23 @@ use manes_cluster::ConnectError;
 use manes_partitions::of_genesis;
 use manes_runtime::manifest::Partition;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The backup of a service has a folder for each partition. Its number follows this text.
 const BACKUP_PREFIX: &str = "partition-";
+
+/// True once a list of this command lacks a partition.
+static IS_PARTIAL: AtomicBool = AtomicBool::new(false);
+
+/// Names a partition that a list lacks. The command goes on, but does not succeed.
+pub(crate) fn note_uncovered(number: impl std::fmt::Display, why: &str) {
+    IS_PARTIAL.store(true, Ordering::Relaxed);
+    print_note!("partition {number} is not covered by this list: {why}");
+}
+
+pub(crate) fn has_partial_list() -> bool {
+    IS_PARTIAL.load(Ordering::Relaxed)
+}
 
 pub(crate) fn backup_folder(backup: &Path, number: u32) -> PathBuf {
     backup.join(format!("{BACKUP_PREFIX}{number}"))
@@ -119,10 +133,7 @@ pub(crate) fn covered<T>(results: Vec<anyhow::Result<T>>) -> anyhow::Result<Vec<
     }
     for (number, result) in results.iter().enumerate() {
         if let Err(error) = result {
-            print_note!(
-                "partition {number} is not covered by this list: {}",
-                render::error(error)
-            );
+            note_uncovered(number, &render::error(error));
         }
     }
     Ok(results.into_iter().flatten().collect())

@@ -290,7 +290,7 @@ fn a_lost_or_replaced_partition_is_never_overlooked() {
     for list in ["flows", "dead", "answer", "memory", "score", "hosts"] {
         assert!(
             shop.manes(list)
-                .ok()
+                .exits(1)
                 .stderr
                 .contains("partition 1 is not covered")
         );

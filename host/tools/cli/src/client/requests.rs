@@ -355,18 +355,17 @@ impl HostClient {
 
 /// Names the partitions that an answer does not cover.
 fn name_missing(method: &Method, answer: &Response<Body>) {
-    let consequence = match *method {
-        Method::GET => "is not covered by this list, because it does not answer",
-        _ => {
-            "has not confirmed this change; within 10 s it stops taking new work, until it has caught up"
-        }
-    };
     let lists = answer.headers().get_all(MISSING_HEADER).iter();
     for number in lists
         .flat_map(|list| list.to_str())
         .flat_map(|list| list.split(','))
     {
-        print_note!("partition {} {consequence}", number.trim());
+        match (method, number.trim()) {
+            (&Method::GET, number) => crate::service::note_uncovered(number, "it does not answer"),
+            (_, number) => print_note!(
+                "partition {number} has not confirmed this change; within 10 s it stops taking new work, until it has caught up"
+            ),
+        }
     }
 }
 
