@@ -84,6 +84,31 @@ impl SignInSection {
         })
     }
 
+    /// The line that would admit the user of a token, if Supabase or Firebase calls them anonymous and `claims` does not decide that.
+    /// Anybody can become such a user, each time with a fresh budget.
+    #[must_use]
+    pub fn line_for_anonymous(&self, token: &Json) -> Option<&'static str> {
+        let marks = [
+            (
+                "is_anonymous",
+                None,
+                Json::Bool(true),
+                "claims.is_anonymous = [true, false]",
+            ),
+            (
+                "firebase",
+                Some("sign_in_provider"),
+                "anonymous".into(),
+                "claims.firebase.sign_in_provider = [\"anonymous\", \"password\"]",
+            ),
+        ];
+        marks.into_iter().find_map(|(name, inner, mark, line)| {
+            let [given, demanded] = [token.get(name), self.claims.get(name)]
+                .map(|claim| inner.map_or(claim, |inner| claim?.get(inner)));
+            (given == Some(&mark) && demanded.is_none()).then_some(line)
+        })
+    }
+
     /// Checks an address from which keys come. Whoever can change its answers can be any user.
     ///
     /// # Errors

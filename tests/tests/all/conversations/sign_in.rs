@@ -389,3 +389,27 @@ fn a_token_names_its_application_and_has_the_demanded_claims() {
         shop.up.errors().contains("broken").then_some(())
     });
 }
+
+#[test]
+fn anonymous_users_sign_in_only_if_the_section_admits_them() {
+    let provider = Provider::new(json!([jwk(1)]), 300);
+    let with = |name: &str, value: Value| {
+        let mut claims = provider.claims("ada");
+        claims[name] = value;
+        signed(1, &claims)
+    };
+    let guest = with("is_anonymous", json!(true));
+    let shop = Shop::new(&provider.section("app"));
+    let refusal = shop.client(&guest).get("/v1/flows").json(401).to_string();
+    let line = "claims.is_anonymous = [true, false]";
+    assert!(refusal.contains(line), "{refusal}");
+    assert_eq!(shop.status(&with("is_anonymous", json!(false))), 200);
+    for (way, status) in [("anonymous", 401), ("password", 200)] {
+        let jwt = with("firebase", json!({ "sign_in_provider": way }));
+        assert_eq!(shop.status(&jwt), status);
+    }
+    assert_eq!(
+        Shop::new(&(provider.section("app") + line)).status(&guest),
+        200
+    );
+}

@@ -96,7 +96,7 @@ impl Issuers {
         let manifest = host.manifest();
         let (name, section) = manifest.sign_in.iter()
             .filter(|(_, section)| claims.are_for(section))
-            .min_by_key(|(_, section)| section.unmet_claim(&all_claims).is_some())
+            .min_by_key(|(_, section)| (section.unmet_claim(&all_claims).is_some(), section.line_for_anonymous(&all_claims).is_some()))
             .ok_or_else(|| refused(match claims.aud {
                 Some(_) => "has an issuer or an audience that no [sign_in.NAME] names",
                 None => "has no `aud`, and no [sign_in.NAME] names its issuer with its `azp` or `client_id` as the audience",
@@ -110,6 +110,11 @@ impl Issuers {
         if let Some(claim) = section.unmet_claim(&all_claims) {
             return Err(refused(&format!(
                 "lacks the value of the claim `{claim}` that [sign_in.{name}] demands"
+            )));
+        }
+        if let Some(line) = section.line_for_anonymous(&all_claims) {
+            return Err(refused(&format!(
+                "belongs to an anonymous user; to admit those, add {line} to [sign_in.{name}]"
             )));
         }
         Ok(SignedIn {
