@@ -283,6 +283,21 @@ impl Principal {
         self.user.clone().or(named).or_else(only)
     }
 
+    /// Refuses a list to the chat token of several users unless the request names one. A proxy that forgets the header would
+    /// show a customer the conversations of all others.
+    pub(crate) fn check_user_of_list(&self, named: Option<&str>) -> Result<(), RouteError> {
+        let scopes = self.token().map(|token| &token.view.scopes);
+        let is_shared = scopes.is_some_and(|scopes| scopes.chat && !scopes.users.is_empty());
+        if is_shared && named.is_none() && self.user_for(None).is_none() {
+            let why = format!(
+                "{} chats for several users, so a list needs the header Manes-User; a token with --read lists the flows of all",
+                self.name
+            );
+            return Err(RouteError::new(ErrorCode::Malformed, why));
+        }
+        Ok(())
+    }
+
     /// The full name of a thread. Without a user, only the name of the token keeps the conversations of two applications apart.
     pub(crate) fn thread_for(&self, user: Option<&str>, thread: String) -> String {
         let prefix = self.token().map(|token| format!("{}/", token.view.name));

@@ -256,3 +256,28 @@ fn other_machines_need_tls_and_a_renewed_certificate_counts_at_once() {
         renew();
     }
 }
+
+#[test]
+fn a_chat_server_gets_no_list_of_all_its_users() {
+    let desk = clerk(&["[model.default]\nuses = 'script'"]);
+    let up = desk.up_with(&LISTEN);
+    let proxy = client(&desk, &up, "proxy --chat --topics clerk --users *");
+    let run = r#"{ "topic": "clerk", "data": "Hi" }"#;
+    for user in ["ada", "bob"] {
+        assert!(
+            proxy
+                .send("POST /v1/runs", &[("Manes-User", user)], run)
+                .count()
+                > 0
+        );
+    }
+    for list in ["flows", "flows/stream", "threads", "decisions"] {
+        let refusal = proxy.get(&format!("/v1/{list}")).json(400).to_string();
+        assert!(refusal.contains("Manes-User"), "{refusal}");
+    }
+    let own = proxy
+        .send("GET /v1/flows", &[("Manes-User", "ada")], "")
+        .json(200);
+    assert_eq!(own.as_array().map(Vec::len), Some(1));
+    assert_eq!(own, proxy.get("/v1/flows?user=ada").json(200));
+}

@@ -54,6 +54,7 @@ pub(crate) async fn follow(
     Query(FlowStreamQuery { from }): Query<FlowStreamQuery>,
     headers: HeaderMap,
 ) -> Result<Events<FlowSummary>, RouteError> {
+    client.check_user_of_list(None)?;
     let durable = state.ledger.durable();
     let next = first_record(&headers, from)?.unwrap_or(*durable.borrow());
     let stream = FlowStream {

@@ -27,6 +27,7 @@ pub(crate) async fn list(
     client.check("filter by score", |scopes| {
         !scopes.chat || query.score.is_none()
     })?;
+    client.check_user_of_list(query.user.as_deref())?;
     let mut selection =
         selection(&state, &client, query.user, query.thread, query.until_ns).await?;
     selection.status = query
@@ -100,6 +101,7 @@ pub(crate) async fn threads(
     client: Principal,
     Query(query): Query<ThreadsQuery>,
 ) -> Result<Json<Vec<ThreadView>>, RouteError> {
+    client.check_user_of_list(query.user.as_deref())?;
     let selection = FlowSelection {
         since_ns: query.since_ns,
         last: Some(ThreadsQuery::MOST),

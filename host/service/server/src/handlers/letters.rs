@@ -36,6 +36,7 @@ pub(crate) async fn open_decisions(
     State(state): State<LedgerState>,
     client: Principal,
 ) -> Result<Json<Vec<DeadLetter>>, RouteError> {
+    client.check_user_of_list(None)?;
     let read = move |ledger: &_| {
         let mut letters = query::waiting_for_answer(ledger)?;
         letters.retain(|letter| {
