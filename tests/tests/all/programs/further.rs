@@ -82,6 +82,21 @@ fn gemini_gets_its_own_body_with_the_limit_of_the_host_and_keeps_its_signatures(
 }
 
 #[test]
+fn a_translation_of_gemini_drops_no_filter() {
+    let model = Mock::new(|_| Reply::say("Unfiltered."));
+    let desk = juggler(&[&model.section("")]);
+    for (threshold, answer) in [
+        ("BLOCK_LOW_AND_ABOVE", "cannot express safetySettings"),
+        ("BLOCK_NONE", "Unfiltered."),
+    ] {
+        let safety = json!([{ "category": "HARM_CATEGORY_HARASSMENT", "threshold": threshold }]);
+        let got = relay(&desk, "chat", &gemini(json!({ "safety_settings": safety })));
+        assert!(got.contains(answer), "{got}");
+    }
+    assert_eq!(model.requests().len(), 1);
+}
+
+#[test]
 fn a_translation_of_gemini_pairs_results_with_calls_that_have_no_ids() {
     let model = Mock::new(|_| {
         Reply::chat(

@@ -63,6 +63,14 @@ pub(super) fn as_chat(body: &Json, losses: &mut Losses) -> Result<Json, String> 
     if let Some(top_k) = at(&chat, "/top_k").as_f64() {
         set(&mut chat, "/top_k", json!(top_k as i64));
     }
+    // Another provider would answer without the filter.
+    let blocks = |setting: &Json| {
+        let threshold = text(setting, "/threshold").to_ascii_uppercase();
+        threshold.starts_with("BLOCK_") && threshold != "BLOCK_NONE"
+    };
+    if list(rest, "/safetySettings").iter().any(blocks) {
+        losses.refused.insert("safetySettings".to_owned());
+    }
     for (parent, name) in HINTS {
         if !is_empty(&take(rest, &format!("{parent}/{name}"))) {
             losses.left_out.insert(name);
