@@ -134,6 +134,47 @@ async fn a_read_write_grant_does_every_change() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_file_that_a_rename_replaces_keeps_its_permissions() -> Result<()> {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let folder = folder()?;
+    let path = |name: &str| folder.path().join(name);
+    for (name, mode) in [
+        ("private", 0o600),
+        ("tool", 0o700),
+        ("secret", 0o600),
+        ("public", 0o644),
+    ] {
+        std::fs::write(path(name), name)?;
+        std::fs::set_permissions(path(name), std::fs::Permissions::from_mode(mode))?;
+    }
+    let host = TestHost::script()
+        .directory(folder.path(), "/out", "read-write")
+        .start_memory()
+        .await?;
+    let script = json!([
+        ["write", "/out/new", "edited"],
+        ["rename", "/out/new", "/out/private"],
+        ["write", "/out/new", "edited"],
+        ["rename", "/out/new", "/out/tool"],
+        ["rename", "/out/secret", "/out/public"],
+    ]);
+    host.run_for_report(script).await?;
+    for (name, text, mode) in [
+        ("private", "edited", 0o600),
+        ("tool", "edited", 0o700),
+        ("public", "secret", 0o600),
+    ] {
+        let found = std::fs::metadata(path(name))?.permissions().mode() & 0o777;
+        ensure!(
+            found == mode && std::fs::read_to_string(path(name))? == text,
+            "{name}: {found:o}"
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn two_directories_have_their_own_rights() -> Result<()> {
     let read = folder()?;
     let write = folder()?;

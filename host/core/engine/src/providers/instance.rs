@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
-use wasmtime::component::{Func, Instance, ResourceAny, Val};
+use wasmtime::component::{Func, Instance, Resource, ResourceAny, Val};
 use wasmtime::{Store, format_err};
 
 /// An instance, and the resources that it returned.
@@ -150,6 +150,15 @@ impl<T: Send> ComponentInstance<T> {
     pub(super) fn take_imported(&mut self, handle: &Handle) -> wasmtime::Result<u32> {
         let any = self.returned.find(handle, HandlePassing::Own)?;
         Ok(any.try_into_resource_dynamic(&mut self.store)?.rep())
+    }
+
+    /// Takes a returned resource of the host out of the store.
+    pub(super) fn take_resource<R: 'static>(
+        &mut self,
+        handle: &Handle,
+    ) -> wasmtime::Result<Resource<R>> {
+        let any = self.returned.find(handle, HandlePassing::Own)?;
+        any.try_into_resource(&mut self.store)
     }
 
     fn function(&mut self, id: &FunctionId) -> wasmtime::Result<ExportedFunction<T>> {

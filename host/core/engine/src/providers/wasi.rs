@@ -6,6 +6,8 @@
 //! call path as every other interface. The bridge can only use the content of its store: the
 //! granted directories, and a dialler that checks each address.
 
+mod replacing;
+
 use super::dial::{Dialler, internal_error};
 use super::empty_bodies::EmptyBodies;
 use super::instance::ComponentInstance;
@@ -246,6 +248,11 @@ impl WasiInstance {
         let ProviderCall { function, args, .. } = call;
         wasi.data_mut().dialler.key = call.key;
         if let Some(refusal) = refuse_special_file(wasi, function, &args).await? {
+            return Ok(Some(refusal));
+        }
+        if let Some(refusal) =
+            replacing::keep_permissions(wasi, function, call.number, &args).await?
+        {
             return Ok(Some(refusal));
         }
         let dropped = args
