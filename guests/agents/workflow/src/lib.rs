@@ -4,7 +4,10 @@
 
 use manes_sdk::prelude::*;
 use manes_sdk::{Payload, peers, tasks, tools};
-use manes_workflow::{Outcome, Peer, Performer, TaskEvent, Team, Workflow, changed_arguments, run};
+use manes_workflow::{
+    ANSWER_LOST, CONFIRMED, Outcome, Peer, Performer, TaskEvent, Team, Workflow, changed_arguments,
+    run,
+};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -30,6 +33,8 @@ struct Host {
     changes: BTreeMap<String, Value>,
     changed_input: Option<Value>,
     own_changes: Option<Value>,
+    /// Why the answer of the last call is not whole.
+    lost_answer: Option<String>,
 }
 
 impl Host {
@@ -66,6 +71,27 @@ impl Host {
                 .unwrap_or_else(|error| Err(error.to_string()))
                 .map_or_else(Outcome::Failed, Outcome::Done),
             false => Outcome::Done(self.data(event)),
+        }
+    }
+
+    /// The output of a call. For a write whose answer is not whole, it has what is left of the data.
+    fn output(&mut self, tool: &str, arguments: &Value) -> Result<tools::Output, String> {
+        self.lost_answer = None;
+        match tools::call(tool, &arguments.to_string()) {
+            Ok(output) => {
+                let is_confirmed = output.data.is_none() && output.text == CONFIRMED;
+                self.lost_answer = is_confirmed.then(|| CONFIRMED.to_owned());
+                Ok(output)
+            }
+            Err(tools::Error::Failed(why)) if why.starts_with(ANSWER_LOST) => {
+                let (why, rest) = why.split_once('\n').unwrap_or((&why, "null"));
+                self.lost_answer = Some(why.to_owned());
+                Ok(tools::Output {
+                    text: why.replacen(ANSWER_LOST, "", 1),
+                    data: Some(rest.to_owned()),
+                })
+            }
+            Err(error) => Err(error.explanation()),
         }
     }
 
@@ -181,8 +207,7 @@ impl Performer for Host {
             false => json!({ "input": input }),
         };
         self.fit(tool, &mut arguments);
-        let output =
-            tools::call(tool, &arguments.to_string()).map_err(|error| error.explanation())?;
+        let output = self.output(tool, &arguments)?;
         self.changed_input = changed_arguments(&output.text).and_then(|changed| match is_object {
             true => Some(changed),
             false => changed.get("input").cloned(),
@@ -224,6 +249,10 @@ impl Performer for Host {
 
     fn changed_input(&mut self) -> Option<Value> {
         self.changed_input.take()
+    }
+
+    fn lost_answer(&mut self) -> Option<String> {
+        self.lost_answer.take()
     }
 
     fn pass_on(&mut self, changes: Value) {

@@ -6,6 +6,7 @@ use crate::dialog::{Dialog, RoundEnd};
 use crate::elicitation::advised;
 use crate::result::ToolResult;
 use crate::users::Connections;
+use manes_engine::content::partial::Loss;
 use manes_engine::content::pictures::PICTURES;
 use manes_engine::provider::user_secret::NoCredential;
 use manes_engine::providers::tool_source::{
@@ -99,11 +100,14 @@ impl ToolSource for McpTools {
                 .remark()
                 .map(|remark| ("remark".to_owned(), json!(remark))),
         );
-        let result = match called.map(|result| ToolResult::new(result, bytes_max)) {
+        let called = called.map(|result| ToolResult::new(result, bytes_max));
+        notes.extend(called.iter().filter_map(ToolResult::loss).map(Loss::note));
+        let result = match called {
             Ok(ToolResult {
                 text,
                 data,
                 pictures,
+                ..
             }) => {
                 notes
                     .extend((!pictures.is_empty()).then(|| (PICTURES.to_owned(), json!(pictures))));

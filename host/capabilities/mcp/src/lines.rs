@@ -71,7 +71,10 @@ pub(crate) fn repair(message: &mut Json) {
     for block in items(message, "/result/content") {
         if ContentBlock::deserialize(&*block).is_err() {
             let kind = block.get("type").unwrap_or(&Json::Null);
-            let note = json!(format!("(a part of the type {kind} is left out)"));
+            let note = json!(format!(
+                "{}{kind} is left out)",
+                crate::result::UNKNOWN_PART
+            ));
             let text = [Some(&*block), block.get("text")]
                 .into_iter()
                 .flatten()

@@ -1,6 +1,7 @@
 //! The result of a tool in the form that agents and their models can use.
 
 use manes_engine::content::json_text::{protected, restored};
+use manes_engine::content::partial::Loss;
 use manes_engine::content::pictures::Picture;
 use manes_policy::marks;
 use rmcp::model::{CallToolResult, ContentBlock, ResourceContents};
@@ -17,6 +18,8 @@ const PICTURE_TYPES: [(&str, &str); 4] = [
 const PICTURES_BYTES_MAX: usize = 5 << 20;
 /// A longer text in Base64 is binary data, and no word or token.
 const TOKEN_BYTES_MAX: usize = 8_192;
+/// Begins the text that stands for a block of an unknown type.
+pub(crate) const UNKNOWN_PART: &str = "(a part of the type ";
 
 /// A result whose text has no binary data.
 #[derive(Debug, Default)]
@@ -26,6 +29,10 @@ pub(crate) struct ToolResult {
     pub(crate) data: Option<String>,
     /// The pictures to which the text refers.
     pub(crate) pictures: Vec<Picture>,
+    /// The notes in the text that stand for content, each with that content if it is known.
+    left_out: Vec<(String, Option<String>)>,
+    /// True if the structured result lacks its binary data.
+    is_data_reduced: bool,
 }
 
 impl ToolResult {
@@ -53,12 +60,41 @@ impl ToolResult {
                 .to_owned();
         }
         let fits = whole.text.len() + data.len() < bytes_max;
-        whole.data = Some(if fits { data } else { written(&structured) });
+        let reduced = (!fits).then(|| written(&structured));
+        whole.is_data_reduced = reduced.as_ref().is_some_and(|reduced| *reduced != data);
+        whole.data = reduced.or(Some(data));
         whole
+    }
+
+    /// What neither the text nor the structured result has.
+    pub(crate) fn loss(&self) -> Option<Loss> {
+        if self.is_data_reduced {
+            return Some(Loss::new(
+                "its binary data is larger than `call_kib` in `limits`",
+            ));
+        }
+        let is_in_data = |content: &Option<String>| {
+            let both = self.data.as_ref().zip(content.as_ref());
+            both.is_some_and(|(data, content)| data.contains(content))
+        };
+        let (note, _) = self
+            .left_out
+            .iter()
+            .find(|(_, content)| !is_in_data(content))?;
+        Some(Loss::new(note))
+    }
+
+    fn leave_out(&mut self, note: String, content: Option<&str>) -> String {
+        self.left_out
+            .push((note.clone(), content.map(str::to_owned)));
+        note
     }
 
     fn text_of(&mut self, block: ContentBlock) -> String {
         match block {
+            ContentBlock::Text(text) if text.text.starts_with(UNKNOWN_PART) => {
+                self.leave_out(text.text, None)
+            }
             ContentBlock::Text(text) => text.text,
             ContentBlock::Image(image) => self.note(&image.mime_type, &image.data),
             ContentBlock::Audio(sound) => self.note(&sound.mime_type, &sound.data),
@@ -69,7 +105,7 @@ impl ToolResult {
                 ResourceContents::TextResourceContents { uri, text, .. } => {
                     format!("{uri}:\n{text}")
                 }
-                _ => "(a resource is left out)".to_owned(),
+                _ => self.leave_out("(a resource is left out)".to_owned(), None),
             },
             other => serde_json::to_string(&other).unwrap_or_default(),
         }
@@ -78,6 +114,7 @@ impl ToolResult {
     /// Returns the text that stands for data in Base64, and keeps the data if it is a picture.
     fn note(&mut self, label: &str, data: &str) -> String {
         // Some encoders break Base64 into lines.
+        let written = data;
         let data: &str = &data.replace(['\r', '\n'], "");
         // Providers refuse a picture whose content has another type than its label.
         let by_content = PICTURE_TYPES
@@ -92,7 +129,8 @@ impl ToolResult {
         let size = others.map(|picture| picture.data.len()).sum::<usize>() + data.len();
         let Some((media_type, _)) = kind.filter(|_| size <= PICTURES_BYTES_MAX && is_base64(data))
         else {
-            return marks::left_out(data.trim_end_matches('=').len() * 3 / 4, label);
+            let note = marks::left_out(data.trim_end_matches('=').len() * 3 / 4, label);
+            return self.leave_out(note, written.lines().next());
         };
         let picture = Picture::new(media_type, data);
         let reference = picture.reference();

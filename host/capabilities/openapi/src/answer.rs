@@ -1,6 +1,7 @@
 //! The headers that carry a part of an answer, such as the next page of a list.
 
 use crate::spec::Spec;
+use manes_engine::content::partial::Loss;
 use manes_engine::providers::tool_source::ToolOutput;
 use manes_manifest::SecretValue;
 use manes_policy::wildcard::matches_text;
@@ -20,6 +21,7 @@ const PRIVATE: &str =
 const TOKENS: &str = "*token *key";
 /// The room for all headers of an answer.
 const BYTES_MAX: usize = 16 << 10;
+const TOO_LONG: &str = "(left out, because it is too long)";
 
 fn is_among(patterns: &str, name: &str) -> bool {
     patterns
@@ -85,11 +87,18 @@ impl AnswerHeaders {
                     .fold(text, |text, secret| secret.removed_from(&text));
                 match room.checked_sub(text.len()) {
                     Some(rest) => room = rest,
-                    None => text = "(left out, because it is too long)".to_owned(),
+                    None => text = TOO_LONG.to_owned(),
                 }
                 (name.to_string(), text)
             })
             .collect()
+    }
+
+    /// The header that code would get, and that had no room.
+    pub(crate) fn loss(&self, headers: &[(String, String)]) -> Option<Loss> {
+        self.listed.as_ref()?;
+        let (name, _) = headers.iter().find(|(_, text)| text == TOO_LONG)?;
+        Some(Loss::new(format!("the header {name} is too long")))
     }
 
     /// The result of a call. Code may parse the text, so it gets headers only if the section asks for them.

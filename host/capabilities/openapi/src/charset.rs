@@ -36,8 +36,8 @@ fn in_markup(bytes: &[u8]) -> Option<String> {
     })
 }
 
-/// The text of an answer. `None` for binary data.
-pub(crate) fn decode(bytes: &[u8], media_type: &str, is_cut: bool) -> Option<String> {
+/// The text of an answer, and whether it replaces invalid bytes. `None` for binary data.
+pub(crate) fn decode(bytes: &[u8], media_type: &str, is_cut: bool) -> Option<(String, bool)> {
     let declared = label(media_type, "charset").or_else(|| in_markup(bytes));
     let is_utf8 = str::from_utf8(bytes)
         .err()
@@ -53,8 +53,8 @@ pub(crate) fn decode(bytes: &[u8], media_type: &str, is_cut: bool) -> Option<Str
         },
         declared => declared.unwrap_or(UTF_8),
     };
-    let (text, ..) = encoding.decode(bytes);
-    (!text.contains('\0')).then(|| repaired(text.as_bytes()).into_owned())
+    let (text, _, has_errors) = encoding.decode(bytes);
+    (!text.contains('\0')).then(|| (repaired(text.as_bytes()).into_owned(), has_errors))
 }
 
 /// A text in the character set of its media type.
@@ -113,7 +113,7 @@ mod tests {
             (b"<meta charset=latin1>\xe9", "", "<meta charset=latin1>é"),
         ] {
             assert_eq!(
-                decode(bytes, &format!("text/plain{charset}"), false),
+                decode(bytes, &format!("text/plain{charset}"), false).map(|(text, _)| text),
                 Some(text.to_owned())
             );
         }

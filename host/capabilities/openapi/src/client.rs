@@ -8,6 +8,7 @@ use crate::routes::Routes;
 use crate::spec::Spec;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use manes_engine::content::partial::Loss;
 use manes_engine::provider;
 use manes_engine::provider::per_user::ActingUser;
 use manes_engine::provider::renewable::Renewable;
@@ -56,6 +57,8 @@ pub(crate) struct Call<'a> {
     /// The longest text that the agent takes.
     pub(crate) bytes_max: usize,
 }
+
+const INVALID_BYTES: &str = "it is binary, or not in the character set that the API declares";
 
 #[derive(Debug)]
 pub(crate) struct Client {
@@ -187,7 +190,10 @@ impl Client {
     }
 
     /// Performs a call, and returns the `output` of the tool.
-    pub(crate) async fn call(&self, mut call: Call<'_>) -> Result<ToolOutput, CallError> {
+    pub(crate) async fn call(
+        &self,
+        mut call: Call<'_>,
+    ) -> Result<(ToolOutput, Option<Loss>), CallError> {
         let (shared, user) = (self.credentials.get(), call.user.take());
         let own = self
             .users
@@ -238,17 +244,20 @@ impl Client {
             &credentials.secrets,
         );
         if status.is_success() {
-            let text = match self
+            let (text, is_replaced) = match self
                 .text(response, &credentials.secrets, call.bytes_max)
                 .await
             {
-                Ok(text) if text.is_empty() => format!("HTTP {status}"),
-                Err(_) if call.key.is_some() => marks::BROKE_OFF.around(status),
+                Ok((text, _)) if text.is_empty() => (format!("HTTP {status}"), false),
+                Err(_) if call.key.is_some() => (marks::BROKE_OFF.around(status), false),
                 read => read?,
             };
-            return Ok(self.answers.output(text, headers, call.is_for_model));
+            let loss = is_replaced
+                .then(|| Loss::new(INVALID_BYTES))
+                .or_else(|| self.answers.loss(&headers));
+            return Ok((self.answers.output(text, headers, call.is_for_model), loss));
         }
-        let body = self
+        let (body, _) = self
             .text(
                 response,
                 &credentials.secrets,
@@ -269,13 +278,13 @@ impl Client {
         })
     }
 
-    /// The body of a response for a model, without credentials.
+    /// The body of a response for a model, without credentials, and whether it replaces invalid bytes without a note.
     async fn text(
         &self,
         mut response: Response,
         secrets: &[SecretValue],
         bytes_max: usize,
-    ) -> Result<String, CallError> {
+    ) -> Result<(String, bool), CallError> {
         let margin = secrets.first().map_or(0, |longest| longest.reveal().len());
         let mut bytes = Vec::new();
         while bytes.len() <= bytes_max + margin
@@ -293,11 +302,12 @@ impl Client {
         let kind = kind.unwrap_or("unknown");
         let decoded = charset::decode(&bytes, kind, bytes.len() > bytes_max);
         let is_text = decoded.is_some();
-        let text = decoded.unwrap_or_else(|| marks::BINARY.around(kind));
+        let (text, has_errors) = decoded.unwrap_or_else(|| (marks::BINARY.around(kind), false));
         let mut text = secrets
             .iter()
             .fold(text, |text, secret| secret.removed_from(&text));
-        if is_text && bytes.len().max(text.len()) > bytes_max {
+        let is_cut = is_text && bytes.len().max(text.len()) > bytes_max;
+        if is_cut {
             // The unread rest may complete a credential.
             text.truncate(
                 text.floor_char_boundary(bytes_max.min(text.len().saturating_sub(margin))),
@@ -305,7 +315,7 @@ impl Client {
             text += "\n";
             text += &marks::CUT_OFF.around(", because it is too large; ask for less");
         }
-        Ok(text)
+        Ok((text, has_errors && !is_cut))
     }
 
     /// The error itself has the address, which may have the credential.

@@ -4,6 +4,7 @@ use crate::client::{Call, CallError, Client};
 use crate::operation::Operation;
 use crate::schema::fields_below;
 use crate::spec::{Spec, budget_targets, rules};
+use manes_engine::content::partial::Loss;
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::provider::{BoxFuture, BuiltinCapability, ProviderFactory};
 use manes_engine::providers::tool_source::{
@@ -218,6 +219,12 @@ impl ToolSource for Api {
             CallError::Unanswered(why) => ToolError::Unanswered(why),
             CallError::Unavailable(why) => ToolError::Unavailable(why),
         });
-        result.into()
+        match result {
+            Ok((output, loss)) => ToolAnswer {
+                notes: loss.map(Loss::note).into_iter().collect(),
+                ..Ok(output).into()
+            },
+            Err(error) => Err(error).into(),
+        }
     }
 }

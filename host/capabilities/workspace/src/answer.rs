@@ -1,7 +1,8 @@
 //! Puts into words what has happened in a sandbox.
 
 use crate::sandbox::Traffic;
-use crate::wire::{Done, Ran, Report, Stop};
+use crate::wire::{Done, NOT_UTF8, Ran, Report, Stop};
+use manes_engine::content::partial::Loss;
 use manes_engine::providers::tool_source::{ToolAnswer, ToolError, ToolOutput};
 use manes_manifest::WorkspaceLimits;
 use serde::{Deserialize, Serialize};
@@ -176,6 +177,29 @@ impl Answer {
     }
 }
 
+/// What the output of a command or the text of a file lacks, beside the marks that the call path finds itself.
+fn loss(text: &str, data: Option<&str>) -> Option<Loss> {
+    let Some(data) = data else {
+        let is_replaced = text.lines().rev().take(2).any(|line| line == NOT_UTF8);
+        return is_replaced.then(|| Loss::new(NOT_UTF8));
+    };
+    let mut rest: Json = serde_json::from_str(data).ok()?;
+    let output = rest.as_object_mut()?.shift_remove("output")?;
+    let why = match rest.get("cut_bytes")?.as_u64()? {
+        0 if output.as_str()?.contains(char::REPLACEMENT_CHARACTER) => {
+            "the output is not in UTF-8; encode it, for example with base64".to_owned()
+        }
+        0 => return None,
+        cut => format!("{cut} bytes of the output were cut; print less"),
+    };
+    rest.as_object_mut()?
+        .insert("shortened_output".to_owned(), output);
+    Some(Loss {
+        why,
+        rest: Some(rest),
+    })
+}
+
 impl From<Answer> for ToolAnswer {
     fn from(
         Answer {
@@ -185,6 +209,7 @@ impl From<Answer> for ToolAnswer {
             note,
         }: Answer,
     ) -> Self {
+        let loss = loss(&text, data.as_deref()).map(Loss::note);
         Self {
             result: if failed {
                 Err(ToolError::Failed(text))
@@ -194,6 +219,7 @@ impl From<Answer> for ToolAnswer {
             notes: note
                 .map(|note| ("workspace".to_owned(), note))
                 .into_iter()
+                .chain(loss)
                 .collect(),
             cost: None,
         }

@@ -12,6 +12,10 @@ use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::io;
 
+/// The line below the text of a file that has invalid bytes.
+pub(crate) const NOT_UTF8: &str =
+    "[the file is not in UTF-8, so \u{fffd} stands for some of its bytes]";
+
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Setup {
     pub(crate) limits: WorkspaceLimits,

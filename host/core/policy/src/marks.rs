@@ -11,6 +11,9 @@ pub const DECLINED: &str = "a person has declined the question of this call";
 /// The result of a write whose outcome was unknown, after a person has checked it.
 pub const CONFIRMED: &str =
     "A person has confirmed that this call took effect. Its own result was lost.";
+/// Begins the error of a write that has succeeded, if its answer is not whole. The reason follows, and on a further line perhaps the JSON of what is left.
+pub const ANSWER_LOST: &str =
+    "the call has taken effect and must not be repeated, but code cannot get its whole answer: ";
 /// Stands between the name of a tool and the reason, in the error of a component that has trapped.
 pub const CRASHED: &str = " has crashed: ";
 /// Stands between the trap of a capability and its last words.
@@ -67,6 +70,8 @@ pub const BINARY: Frame = Frame("(binary data of the type ", ")");
 pub const BROKE_OFF: Frame = Frame("HTTP ", "; the rest of the answer was lost");
 /// Stands for a part of a program's output or of a file. The number of bytes stands inside, after optional advice.
 pub const BYTES_CUT: Frame = Frame("[", " more bytes were cut]");
+/// Stands for the middle of what a snippet has printed. The number of bytes stands inside.
+pub const PRINTED_CUT: Frame = Frame("[", " bytes were cut here; print less]");
 
 const LEFT_OUT: Frame = Frame("(", " are left out)");
 const BYTES_OF: &str = " bytes of ";
@@ -142,6 +147,10 @@ mod tests {
             Some("200")
         );
         assert_eq!(BYTES_CUT.inner("[7 more bytes were cut]"), Some("7"));
+        assert_eq!(
+            ANSWER_LOST,
+            "the call has taken effect and must not be repeated, but code cannot get its whole answer: "
+        );
         assert_eq!(left_out(7, "a/b"), "(7 bytes of a/b are left out)");
         assert!(
             is_left_out(&left_out(7, "a/b")) && !is_left_out("(some bytes of it are left out)")

@@ -1,6 +1,7 @@
 //! The answers so far, and the parts of the next step: what each target gets, and which agent does it.
 
 use crate::correction::{Approvals, Correction, Origin};
+use crate::lost::Lost;
 use crate::performer::Performer;
 use crate::recipient::{Peer, Recipient, chosen, take_best};
 use crate::step::{EVENT, Names, Step, Target, Workflow};
@@ -29,6 +30,8 @@ pub(crate) struct Part {
     pub(crate) may_change: bool,
     /// How people have changed the input inside that workflow, or at the question of a rule.
     pub(crate) changes: Option<Json>,
+    /// Why its answer is not whole, although it has taken effect.
+    pub(crate) lost: Option<String>,
     /// False if a fork has inherited it.
     pub(crate) is_own: bool,
     /// True if it was cancelled at its time limit.
@@ -96,6 +99,7 @@ pub(crate) struct Work {
     /// The tasks of the answer.
     pub(crate) tasks: Vec<String>,
     pub(crate) answer: Json,
+    pub(crate) lost: Option<Lost>,
 }
 
 /// The event and the answers of a workflow.
@@ -120,6 +124,10 @@ impl Answers {
 
     pub(crate) fn event(&self) -> &Json {
         self.known.get(EVENT).unwrap_or(&Json::Null)
+    }
+
+    pub(crate) fn lost(&self, name: &str) -> Option<&Lost> {
+        self.work.get(name)?.lost.as_ref()
     }
 
     /// Adds the answer of the step `by` under its name, and under the name of the step that it replaces.
@@ -154,7 +162,7 @@ impl Answers {
 
     /// Runs the tasks of a step again. The answer is the proven one, so the next step gets it.
     pub(crate) fn prove(&self, step: &str, performer: &mut impl Performer) -> Result<Json, String> {
-        let Some(Work { tasks, answer }) =
+        let Some(Work { tasks, answer, .. }) =
             self.work.get(step).filter(|work| !work.tasks.is_empty())
         else {
             return Err(format!("no agent has done {step}, so it cannot be proven"));
@@ -173,6 +181,8 @@ impl Answers {
         else {
             return Ok(true);
         };
+        test.paths()
+            .try_for_each(|path| self.check_whole(&path, false))?;
         let is_event = |path: &[String]| path.first().is_some_and(|name| name == EVENT);
         let (known, test) = (Json::Object(self.known.clone()), test.on_answers());
         let holds = test.decide(&known, is_event)?;
@@ -213,6 +223,7 @@ impl Answers {
         if !corrections.is_empty() {
             let mut corrected = Self::new(self.workflow.clone(), Json::Null);
             corrected.known.clone_from(&self.known);
+            corrected.work.clone_from(&self.work);
             for correction in corrections {
                 correction.apply(&mut corrected.known)?;
             }
@@ -224,13 +235,15 @@ impl Answers {
                     let found = answer.and_then(|answer| at(answer, rest));
                     found.map(Some).ok_or_else(|| format!("{path} is missing"))
                 }
-                _ => self.input(path),
+                _ => self
+                    .check_whole(path, false)
+                    .and_then(|()| self.input(path)),
             }
         })
     }
 
     /// The value at a path that begins with the name of an answer.
-    fn find(&self, path: &str) -> Option<&Json> {
+    pub(crate) fn find(&self, path: &str) -> Option<&Json> {
         let (name, rest) = path.split_once('.').unwrap_or((path, ""));
         self.known.get(name).and_then(|value| at(value, rest))
     }
@@ -251,6 +264,11 @@ impl Answers {
         place: usize,
         performer: &mut impl Performer,
     ) -> Result<Vec<Part>, String> {
+        let is_tool = |target: &String| matches!(Target::of(target), Target::Tool(_));
+        let is_for_agents = !step.targets.iter().any(is_tool);
+        for origin in self.origins(step, place, 0) {
+            self.check_whole(&origin.path, is_for_agents)?;
+        }
         let mut choices = Vec::new();
         for target in step.targets.iter() {
             choices.push((target, self.choice(step.to.as_ref(), target, performer)?));
@@ -270,6 +288,7 @@ impl Answers {
                     asks: self.workflow.team.asks(target),
                     may_change: self.workflow.team.may_change(target),
                     changes: None,
+                    lost: None,
                     is_own: true,
                     is_late: false,
                     entry: None,

@@ -15,6 +15,11 @@ impl Test {
         self.0.needed_paths()
     }
 
+    /// The paths of all values that it reads.
+    pub(crate) fn paths(&self) -> impl Iterator<Item = String> {
+        self.0.paths().map(|path| path.join("."))
+    }
+
     /// The first names of all paths.
     pub fn sources(&self) -> impl Iterator<Item = &str> {
         self.0.argument_names()

@@ -6,7 +6,7 @@ use serde_json::{Map, Value as Json};
 #[derive(Clone)]
 pub(crate) struct Origin {
     pub(crate) field: Option<String>,
-    path: String,
+    pub(crate) path: String,
 }
 
 impl Origin {

@@ -70,6 +70,11 @@ pub trait Performer {
     /// The input of the last call, if a person has changed it at the question of a rule.
     fn changed_input(&mut self) -> Option<Json>;
 
+    /// Why the answer of the last call is not whole, if that call has taken effect nevertheless.
+    fn lost_answer(&mut self) -> Option<String> {
+        None
+    }
+
     /// Tells the workflow that has started this one how people have changed the event.
     fn pass_on(&mut self, changes: Json);
 

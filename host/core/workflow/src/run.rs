@@ -233,15 +233,32 @@ impl Run {
         });
         match left.next() {
             Some((_, step)) => Err(format!("{}: the steps before it never end", step.name())),
-            None => Ok(()),
+            None => self.check_answer(),
         }
     }
 
-    fn answer(&self) -> Json {
+    /// The step whose answer is that of the run.
+    fn answering(&self) -> Option<(&str, &Json)> {
         let last = self.workflow.steps.iter().rev().map(Step::name);
         let mut names = self.workflow.answer.as_deref().into_iter().chain(last);
-        let found = names.find_map(|name| self.answers.known.get(name));
-        found.cloned().unwrap_or_default()
+        names.find_map(|name| Some((name, self.answers.known.get(name)?)))
+    }
+
+    fn answer(&self) -> Json {
+        self.answering()
+            .map(|(_, answer)| answer.clone())
+            .unwrap_or_default()
+    }
+
+    /// A person who confirms a call lets the run end with that confirmation.
+    fn check_answer(&self) -> Result<(), String> {
+        let answering = self
+            .answering()
+            .filter(|(_, answer)| answer.as_str() != Some(crate::CONFIRMED));
+        answering.map_or(Ok(()), |(name, _)| {
+            let checked = self.answers.check_whole(name, false);
+            checked.map_err(|why| format!("the workflow cannot answer, because {why}"))
+        })
     }
 
     /// The first step that can begin.
@@ -327,6 +344,10 @@ impl Run {
         if !open.is_empty() {
             performer.cancel(&open);
         }
+        // Neither `else` nor another round may do again what has taken effect.
+        if let Some(why) = running.lacks_own_answer() {
+            return Err(format!("{}: {why}", self.workflow.name(running.by)));
+        }
         let answer = running.answer().and_then(|answer| {
             let corrections: Vec<_> = running.parts.iter().filter_map(Part::correction).collect();
             self.answers
@@ -374,6 +395,7 @@ impl Run {
             .is_none_or(|until| until.holds(&answer));
         let work = Work {
             tasks: tasks.collect(),
+            lost: running.lost(),
             answer,
         };
         self.answers.add(running.by, running.place, &work);

@@ -45,8 +45,10 @@ impl Running {
 
     fn is_settled(&self) -> bool {
         let (has_failed, tolerance) = (self.has_failed_part(), self.step.tolerance());
-        self.take()
-            .is_settled(|| self.outcomes(), has_failed, tolerance)
+        self.lacks_own_answer().is_some()
+            || self
+                .take()
+                .is_settled(|| self.outcomes(), has_failed, tolerance)
     }
 
     /// True if it will fail, whatever its open parts answer.
@@ -280,7 +282,10 @@ fn perform(part: &mut Part, answers: &Answers, performer: &mut Stopping<impl Per
     }
     if part.task.is_none() {
         let answer = match Target::of(&part.target) {
-            Target::Tool(tool) => performer.call(tool, &part.input),
+            Target::Tool(tool) => {
+                let answer = performer.call(tool, &part.input);
+                answer.inspect(|_| part.lost = performer.lost_answer())
+            }
             Target::Proof(step) => answers.prove(step, performer),
             Target::Topic(_) => Err("its task has not started".to_owned()),
         };

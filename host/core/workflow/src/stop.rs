@@ -92,6 +92,10 @@ impl<P: Performer> Performer for Stopping<'_, P> {
         self.performer.changed_input()
     }
 
+    fn lost_answer(&mut self) -> Option<String> {
+        self.performer.lost_answer()
+    }
+
     fn pass_on(&mut self, changes: Json) {
         self.performer.pass_on(changes);
     }

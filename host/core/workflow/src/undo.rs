@@ -101,7 +101,7 @@ fn input(running: &Running, index: usize, part: &Part, answers: &Answers) -> Res
     let corrections = running.before(index).iter().chain([part]);
     let corrections = Vec::from_iter(corrections.filter_map(Part::correction));
     let answer = match &part.outcome {
-        Outcome::Done(answer) => Some(answer),
+        Outcome::Done(answer) if part.lost.is_none() => Some(answer),
         _ => None,
     };
     answers.select_after(paths, &running.step, answer, &corrections)

@@ -10,6 +10,7 @@ pub(crate) mod documents;
 pub(crate) mod functions;
 mod login;
 mod openapi;
+mod partial;
 
 use crate::cli::desk::Desk;
 use crate::models::mock::{Mock, Reply, ask};

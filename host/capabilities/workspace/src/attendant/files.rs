@@ -109,7 +109,7 @@ pub(super) fn read(path: &Path, first: usize, count: usize) -> io::Result<String
     let whole = String::from_utf8_lossy(&content);
     let mut text = page(&whole, first, count).map_err(io::Error::other)?;
     if whole.as_bytes() != content {
-        text += "\n[the file is not in UTF-8, so \u{fffd} stands for some of its bytes]";
+        text.extend(["\n", crate::wire::NOT_UTF8]);
     }
     Ok(text)
 }

@@ -28,7 +28,7 @@ use std::collections::BTreeSet;
 pub(super) struct CallApproval {
     by: String,
     /// The arguments that a person has set instead of the agent's.
-    arguments: Option<Json>,
+    pub(super) arguments: Option<Json>,
 }
 
 impl CallApproval {

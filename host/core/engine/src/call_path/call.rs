@@ -12,6 +12,7 @@ use super::resources::Resources;
 use super::snippet::{SnippetRole, ask_agent};
 use super::started::id_in;
 use super::wait::Absence;
+use super::whole::ModelWishes;
 use crate::abort::AbortReason;
 use crate::content::own;
 use crate::content::snippet::is_snippet;
@@ -82,6 +83,7 @@ pub struct CallPath {
     pub(super) absence: Absence,
     pub(super) resources: Resources,
     pub(super) snippet: SnippetRole,
+    pub(super) wishes: ModelWishes,
     pub(super) debugging: Debugging,
     /// A call that the host has made for the guest, with its result.
     ahead: Option<Box<(FunctionId, Option<Value>)>>,
@@ -131,6 +133,7 @@ impl CallPath {
             absence: Absence::default(),
             resources: Resources::default(),
             snippet: SnippetRole::None,
+            wishes: ModelWishes::default(),
             debugging: Debugging::default(),
             ahead: None,
             program: None,
@@ -404,6 +407,9 @@ impl CallPath {
         digest: Option<Digest>,
         outcome: Option<&Value>,
     ) {
+        if let Some(outcome) = outcome {
+            self.note_wishes(&classification.facts, outcome);
+        }
         if let (CallFacts::Tool { name, arguments }, Some(outcome)) =
             (&classification.facts, outcome)
         {

@@ -43,6 +43,7 @@ mod snippet;
 mod started;
 mod users;
 mod wait;
+mod whole;
 
 pub use approval::{as_written, change_arguments};
 pub(crate) use boxed::boxed;

@@ -322,6 +322,7 @@ impl CallPath {
             is_withheld: call.earlier.is_none()
                 && self.may_be_in_lost_records(&function.id, classification),
             effects: self.journal.subject().effects.of(call.agent_call()),
+            reader: self.reader(&classification.facts),
             record: call,
             facts: Cow::Borrowed(&classification.facts),
             intent,

@@ -5,6 +5,7 @@ use super::boxed::boxed;
 use super::call::{CallPath, blame};
 use super::once;
 use super::open::{CallNews, CallState};
+use super::whole::Reader;
 use crate::abort::AbortReason;
 use crate::content::inquiry::ASKS;
 use crate::journal::scope::CallScope;
@@ -57,6 +58,7 @@ pub(super) struct AnnouncedCall<'a> {
     pub(super) since: u64,
     /// The number of effects that capabilities had caused for the agent's call at the start.
     pub(super) effects: u64,
+    pub(super) reader: Reader,
 }
 
 /// The limit for the outcomes of a guest.
@@ -276,6 +278,7 @@ impl ReadyCall<'_> {
             reservation: old.reservation,
             since: old.since,
             effects: old.effects,
+            reader: old.reader,
         };
         boxed(|| async move {
             let request = request.of(&call, &call.record.function);
@@ -338,6 +341,7 @@ impl AnnouncedCall<'_> {
             mut reservation,
             since,
             effects,
+            reader,
             ..
         } = self;
         let ProviderAnswer {
@@ -359,6 +363,9 @@ impl AnnouncedCall<'_> {
             .is_some_and(|notes| notes.get(ASKS).is_some());
         if asks {
             result = Err(ProviderFailure::Ended(AbortReason::inquiry()));
+        }
+        if let Ok(Some(answer)) = &mut result {
+            reader.screen(call.effect, approval.as_ref(), answer, &mut notes);
         }
         call.notes = notes;
         if let Some(notes) = &call.notes {

@@ -10,6 +10,7 @@ pub mod memory_keys;
 pub mod messaging;
 pub mod native;
 pub mod own;
+pub mod partial;
 pub mod pictures;
 pub(crate) mod printed;
 mod reading;

@@ -1,5 +1,6 @@
 //! What a snippet has printed. The host keeps it, so that it outlives an instance that reaches a limit.
 
+use manes_policy::marks::PRINTED_CUT;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -47,7 +48,7 @@ impl Printed {
         ends.write(last);
         let mut all = ends.head;
         if ends.cut > 0 {
-            all.extend(format!("\n[{} bytes were cut here; print less]\n", ends.cut).bytes());
+            all.extend(format!("\n{}\n", PRINTED_CUT.around(ends.cut)).bytes());
         }
         all.extend(ends.tail);
         all.pop_if(|byte| *byte == b'\n');

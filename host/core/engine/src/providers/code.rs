@@ -1,11 +1,10 @@
 //! The server `code`, which runs [snippets](crate::content::snippet). Each language has an interpreter: a toolbox with one tool.
 
-mod partial;
 mod run;
 
 use super::{ComponentCapability, toolbox};
 use crate::content::snippet::{Pause, Request, SERVER, SETTING, Snippet, Transcript};
-use crate::content::tool_result;
+use crate::content::{partial, tool_result};
 use crate::interface::WitError;
 use crate::limits::FUEL_PER_SECOND;
 use crate::provider::{
@@ -232,7 +231,9 @@ fn check(request: &Request, Transcript { steps, .. }: &Transcript) -> Result<(),
 fn failed(mut why: String, transcript: &Transcript) -> Value {
     let mut made = BTreeMap::<&str, (usize, &str)>::new();
     for step in &transcript.steps {
-        if let (Request::Call { name, arguments }, Value::Result(Ok(_))) = &**step {
+        if let (Request::Call { name, arguments }, answer) = &**step
+            && partial::has_succeeded(answer)
+        {
             let (count, last) = made.entry(name).or_default();
             (*count, *last) = (*count + 1, arguments);
         }

@@ -3,6 +3,7 @@
 use super::bodies::CallBody;
 use crate::content::thoughts::without_thoughts;
 use manes_format::cbor::Item;
+use manes_format::value::Value;
 use manes_policy::classifier::{MODELS, RELAY};
 use manes_policy::function::unversioned;
 use serde::Deserialize;
@@ -159,6 +160,26 @@ impl<'a> ModelCall<'a> {
         said.text = without_thoughts(&said.text).to_owned();
         Some(said)
     }
+}
+
+/// The names of the tools that the outcome of a request to a model calls.
+pub(crate) fn called_tools(outcome: &Value) -> Vec<String> {
+    let Value::Result(Ok(Some(answer))) = outcome else {
+        return Vec::new();
+    };
+    let mut said = Said::default();
+    if let Some(relayed) = answer.as_str() {
+        let lines = relayed.lines().filter(|line| line.contains("\"name\""));
+        lines
+            .filter_map(|line| serde_json::from_str(line.trim_start_matches("data: ")).ok())
+            .for_each(|data| add(&mut said, &data));
+    } else if let Some(Value::List(calls)) =
+        answer.field("turn").and_then(|turn| turn.field("calls"))
+    {
+        let names = calls.iter().filter_map(|call| call.field("name")?.as_str());
+        said.tools.extend(names.map(str::to_owned));
+    }
+    said.tools
 }
 
 fn demands_form(settings: &Json) -> bool {

@@ -1,8 +1,8 @@
 //! The instance of one snippet. It is a pure function of the [`Snippet`] and of the answers to its requests.
 
-use super::partial::whole_or_error;
 use crate::abort::AbortReason;
 use crate::call_path::CallPath;
+use crate::content::partial::whole_or_error;
 use crate::content::printed::Printed;
 use crate::content::snippet::{Request, SERVER, Snippet};
 use crate::content::tool_result;
