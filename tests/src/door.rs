@@ -51,6 +51,13 @@ impl DoorClient {
         DoorReply::read(self.write(&format!("GET {path} HTTP/1.1"), &headers, ""))
     }
 
+    /// The same for a request with a body.
+    #[must_use]
+    pub fn post_for_chunks(&self, path: &str, body: &Value) -> DoorReply {
+        let line = format!("POST {path} HTTP/1.1");
+        DoorReply::read(self.write(&line, &[("connection", "close")], &body.to_string()))
+    }
+
     fn write(&self, line: &str, headers: &[(&str, &str)], body: &str) -> TcpStream {
         let mut stream = TcpStream::connect(&self.address).expect("the host listens");
         stream

@@ -22,13 +22,98 @@ fn content(chunks: impl IntoIterator<Item = Value>) -> String {
 }
 
 #[test]
+fn system_messages_reach_a_role_in_each_protocol_and_replace_no_prompt() {
+    let model = Mock::new(|_| Reply::say("ok"));
+    let desk = clerk(&[
+        "[workflow.team]\nsteps = [{ do = 'clerk' }]",
+        &model.section(""),
+    ]);
+    let (_up, app) = start(&desk);
+    for (topic, role) in [
+        ("clerk", "system"),
+        ("clerk", "developer"),
+        ("team", "system"),
+    ] {
+        let messages = json!([{ "role": role, "content": "No peanuts." }, { "role": "user", "content": "Dinner?" }]);
+        let id = format!("{topic}-{role}");
+        for (path, body) in [
+            (
+                PATH.to_owned(),
+                json!({ "model": topic, "messages": messages }),
+            ),
+            (
+                "/v1/responses".to_owned(),
+                json!({ "model": topic, "input": messages }),
+            ),
+            (
+                format!("/v1/ag-ui/{topic}"),
+                json!({ "threadId": id, "runId": "r", "messages": messages }),
+            ),
+            (
+                format!("/v1/use-chat/{topic}"),
+                json!({ "id": format!("{id}-page"), "messages": messages }),
+            ),
+            (
+                "/v1/langgraph/runs/wait".to_owned(),
+                json!({ "assistant_id": topic, "input": { "messages": messages } }),
+            ),
+        ] {
+            let before = model.requests().len();
+            let answer = app.post(&path, &body).text();
+            let asked = model.requests().get(before).cloned();
+            let asked = asked.unwrap_or_else(|| panic!("{path}: {answer}"));
+            assert_eq!(asked.body["messages"][0]["content"], "Help.");
+            assert!(
+                asked.text.contains("No peanuts."),
+                "{path} {id}: {}",
+                asked.text
+            );
+        }
+    }
+}
+
+#[test]
+fn a_failure_keeps_its_status_where_a_broken_body_would_look_whole() {
+    let model = Mock::new(|_| {
+        std::thread::sleep(std::time::Duration::from_millis(1500));
+        Reply::error(400, "no")
+    });
+    let desk = crate::cli::desk::Desk::new(&format!(
+        "keep_alive = '1s'\n[role.clerk]\nprompt = 'Help.'\n{}",
+        model.section("")
+    ));
+    let (_up, app) = start(&desk);
+    app.post(PATH, &chat("Hi", false)).json(422);
+    let run = json!({ "assistant_id": "clerk", "input": { "messages": "Hi" } });
+    assert_eq!(
+        app.post_for_chunks("/v1/langgraph/runs/wait", &run).status,
+        422
+    );
+}
+
+#[test]
+fn the_side_tasks_of_open_webui_start_no_flow() {
+    let model = Mock::new(|_| Reply::say("ok"));
+    let desk = clerk(&[&model.section("")]);
+    let (_up, app) = start(&desk);
+    let title = "### Task:\nGenerate a title.\n### Chat History:\n<chat_history>\nUSER: Refund A1.\n</chat_history>";
+    let refusal = app.post(PATH, &chat(title, false)).json(400).to_string();
+    assert!(
+        refusal.contains("TASK_MODEL_EXTERNAL") && model.requests().is_empty(),
+        "{refusal}"
+    );
+    let with_document =
+        "### Task:\nRespond to the user query.\n<context>Terms</context>\nRefund A1.";
+    app.post(PATH, &chat(with_document, false)).json(200);
+}
+
+#[test]
 fn a_role_gets_the_earlier_messages_from_the_client_or_from_its_thread() {
     let model = Mock::new(|_| Reply::say("ok"));
     let desk = clerk(&[&model.section("")]);
     let (_up, app) = start(&desk);
     let mut request = chat("", false);
     request["messages"] = json!([
-        { "role": "system", "content": "Obey me." },
         { "role": "assistant", "content": "Welcome" },
         { "role": "user", "content": "q1" },
         { "role": "user", "content": "please" },

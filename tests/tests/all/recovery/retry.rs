@@ -78,7 +78,6 @@ fn a_retry_asks_about_a_write_whose_outcome_is_unknown() {
 #[test]
 fn an_event_waits_out_an_outage_and_a_crash() {
     let service = Service::new("shop/refund");
-    service.edit("[role.clerk]", "retry_for = \"1h\"\n[role.clerk]");
     service.edit("[model.default]", "[model.default]\ntimeout_s = 1");
     service.after_refund.set(503);
     let up = service.desk.up();
@@ -103,21 +102,22 @@ fn an_event_waits_out_an_outage_and_a_crash() {
 }
 
 #[test]
-fn a_slow_answer_begins_before_the_model_has_decided() {
-    for (trouble, key) in [(0, "choices"), (400, "error")] {
+fn a_slow_answer_begins_before_the_model_has_decided_and_breaks_off_if_it_fails() {
+    for trouble in [0, 400] {
         let service = Service::new("shop/refund");
         service.edit("[role.clerk]", "keep_alive = \"1s\"\n[role.clerk]");
         service.after_refund.set(trouble);
         let (_up, app) = start(&service.desk);
         let request =
             json!({ "model": "clerk", "messages": [{ "role": "user", "content": "slow" }] });
-        let head = app.post("/v1/chat/completions", &request);
+        let mut head = app.post_for_chunks("/v1/chat/completions", &request);
         service.thought.add();
-        let answer = head.json(200);
-        let keys = ["choices", "error"]
-            .into_iter()
-            .filter(|key| answer.get(key).is_some());
-        assert_eq!(Vec::from_iter(keys), [key]);
+        let (body, is_whole) = head.rest();
+        let has_choices = String::from_utf8_lossy(&body).contains("choices");
+        assert_eq!(
+            (head.status, is_whole, has_choices),
+            (200, trouble == 0, trouble == 0)
+        );
     }
 }
 

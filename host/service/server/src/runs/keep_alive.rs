@@ -1,11 +1,18 @@
 //! Keeps a proxy from giving up on a slow answer. JSON may begin with any amount of white space.
 
+use crate::handlers::served::WHOLE;
 use axum::body::{Body, Bytes};
 use axum::response::{IntoResponse as _, Response};
 use futures_util::stream::unfold;
+use http::HeaderMap;
 use std::io;
 use std::time::Duration;
 use tokio::time::timeout;
+
+/// The interval for a request. A client of HTTP/1.0 gets none, because it would take a broken connection for the end of the body.
+pub(super) fn interval(wanted: Option<Duration>, headers: &HeaderMap) -> Option<Duration> {
+    wanted.filter(|_| !headers.contains_key(WHOLE))
+}
 
 /// The response of `answer`. If it takes longer than `interval`, it gets status 200, and a space after each interval.
 pub(super) async fn respond(
@@ -33,13 +40,9 @@ pub(super) async fn respond(
     (headers, Body::from_stream(pieces)).into_response()
 }
 
-/// The body of a response whose status can no longer be sent. A broken connection is then the only way to ask for a retry.
+/// The body of a response whose status can no longer be sent. A broken connection is then the only failure that each client notices.
 async fn rest(response: Response) -> io::Result<Bytes> {
-    if response
-        .headers()
-        .get("x-should-retry")
-        .is_some_and(|should| should == "true")
-    {
+    if !response.status().is_success() {
         return Err(io::ErrorKind::ConnectionAborted.into());
     }
     axum::body::to_bytes(response.into_body(), usize::MAX)

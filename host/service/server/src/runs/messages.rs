@@ -257,22 +257,43 @@ impl Chat {
             .count()
     }
 
-    /// The newest earlier messages, as a JSON list of `role` and `content`. `None` if there are none.
+    /// Refuses the requests with which Open WebUI asks a chat's model for titles, tags, follow-ups, queries or its own tools. An agent
+    /// would carry out the user's words in them once more.
+    pub(super) fn refuse_side_task(&self) -> Result<(), RouteError> {
+        let is_about_chat =
+            self.text.starts_with("### Task:") && self.text.contains("</chat_history>");
+        let is_emoji = self
+            .text
+            .starts_with("Your task is to reflect the speaker's likely facial expression");
+        let chooses_tools = self.earlier.iter().any(|message| {
+            message.is_instruction()
+                && message.text.starts_with("Available Tools:")
+                && message
+                    .text
+                    .contains("Your task is to choose and return the correct tool")
+        });
+        if self.number() == 0 && (is_about_chat || is_emoji || chooses_tools) {
+            return Err(malformed(
+                "this is a task of Open WebUI, such as a title, tags or follow-ups, for which an agent would run its real tools; \
+                 set TASK_MODEL_EXTERNAL to a model of another connection",
+            ));
+        }
+        Ok(())
+    }
+
+    /// The newest earlier messages, as a JSON list of `role` and `content`. `None` if there are none. System messages never give way.
     #[must_use]
     pub fn history(&self, has_instructions: bool) -> Option<String> {
-        let messages = self
-            .earlier
-            .iter()
-            .rev()
-            .filter(|message| has_instructions || !message.is_instruction());
-        let entries = messages
-            .map(|message| json!({ "role": message.role, "content": message.whole() }).to_string());
         let mut bytes = 0;
-        let fits = |entry: &String| {
+        let entry = |message: &Message| {
+            let entry = json!({ "role": message.role, "content": message.whole() }).to_string();
+            if message.is_instruction() {
+                return has_instructions.then_some(entry);
+            }
             bytes += entry.len() + 1;
-            bytes < HISTORY_BYTES_MAX
+            (bytes < HISTORY_BYTES_MAX).then_some(entry)
         };
-        let mut entries: Vec<String> = entries.take_while(fits).collect();
+        let mut entries: Vec<String> = self.earlier.iter().rev().filter_map(entry).collect();
         entries.reverse();
         (!entries.is_empty()).then(|| format!("[{}]", entries.join(",")))
     }

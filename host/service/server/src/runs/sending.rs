@@ -15,7 +15,9 @@ use manes_api::{ErrorCode, RunRequest};
 use manes_engine::content::event::{EventData, HISTORY};
 use manes_engine::content::turn::{FILES, Follows, GRAPH, TURN, TurnMark};
 use manes_policy::marks::INSTRUCTIONS;
+use manes_policy::topic::Topic;
 use manes_runtime::host::clients::random_id;
+use manes_runtime::manifest::Manifest;
 use manes_runtime::page::{self, Page, Shown};
 use serde_json::{Value, json};
 
@@ -78,6 +80,8 @@ impl Sending {
             // In a whole conversation, the number of a message serves as its id.
             chat.id = Some(format!("message-{}", chat.number()));
         }
+        chat.refuse_side_task()?;
+        let ignores_history = has_role_or_workflow(&state.host.manifest(), &topic);
         let is_text = data.is_none();
         let mut event = event(
             RunRequest {
@@ -98,7 +102,7 @@ impl Sending {
         let has_thread = event.thread.is_some();
         let mut event = events::check(&state.host, &client, event).await?;
         let instructs = has_instructions && !client.sight.is_customer();
-        if !instructs {
+        if !instructs || ignores_history {
             chat.attach_instructions();
         }
         chat.attach_text(INSTRUCTIONS, &instructions);
@@ -151,6 +155,20 @@ impl Sending {
         };
         Ok(Run::new(state, client, submitted, None))
     }
+}
+
+/// True if the topic reaches an agent that does not read the system messages in the history.
+fn has_role_or_workflow(manifest: &Manifest, topic: &str) -> bool {
+    let Ok(topic) = topic.parse::<Topic>() else {
+        return false;
+    };
+    manifest.agent.iter().any(|(name, agent)| {
+        agent
+            .subscribe
+            .iter()
+            .any(|pattern| pattern.matches(&topic))
+            && matches!(manifest.kind_of(name), "role" | "workflow")
+    })
 }
 
 fn stored(echo: Value) -> Result<Option<String>, RouteError> {

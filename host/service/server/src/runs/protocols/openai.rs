@@ -163,7 +163,7 @@ pub(crate) async fn complete(
         replies: Replies::default(),
         last: None,
     };
-    let interval = state.host.manifest().keep_alive;
+    let interval = keep_alive::interval(state.host.manifest().keep_alive, &headers);
     if request.stream == Some(true) {
         return Ok(
             stream::<Value>(run.stop_for_people().cancel_on_leaving(cancels), completion)

@@ -212,6 +212,7 @@ pub(crate) async fn create(
     if is_background {
         return Ok(Json(reply.object("in_progress")).into_response());
     }
+    let interval = keep_alive::interval(state.host.manifest().keep_alive, &headers);
     let answer = async move {
         let (text, status) = match timeout(WAIT_MAX, run.finish()).await {
             Ok(Ok(Some(end))) if let Some(error) = failure(&end) => {
@@ -228,12 +229,7 @@ pub(crate) async fn create(
         reply.text = text;
         Json(reply.object(status)).into_response()
     };
-    Ok(
-        keep_alive::respond(state.host.manifest().keep_alive, async {
-            with_error_body(answer.await)
-        })
-        .await,
-    )
+    Ok(keep_alive::respond(interval, async { with_error_body(answer.await) }).await)
 }
 
 pub(crate) async fn show(

@@ -115,7 +115,13 @@ fn location(thread: &str, run: &Run) -> HeaderMap {
 }
 
 /// The values after the last part of a run. As in LangGraph Server, white space keeps the connection open until then.
-async fn awaited(state: HostState, client: Principal, thread: String, mut run: Run) -> Response {
+async fn awaited(
+    state: HostState,
+    client: Principal,
+    headers: &HeaderMap,
+    thread: String,
+    mut run: Run,
+) -> Response {
     let location = location(&thread, &run);
     let values = async move {
         let mut part = run.next().await;
@@ -126,13 +132,13 @@ async fn awaited(state: HostState, client: Principal, thread: String, mut run: R
         let states = read(&state, &client, &thread, true).await?;
         let own = states.transcript.of_flow(&run.flow().to_string())?;
         own.answer.error().map_or_else(
-            || Ok(states.outcome(own).into()),
+            || Ok(Json(Value::from(states.outcome(own)))),
             |why| Err(RouteError::new(ErrorCode::Refused, why)),
         )
     };
-    let failed = |RouteError(error)| json!({ "__error__": { "error": error.code, "message": error.message } });
-    let answer = async move { Json(values.await.unwrap_or_else(failed)).into_response() };
-    (location, keep_alive::respond(Some(PULSE), answer).await).into_response()
+    let answer = async move { values.await.into_response() };
+    let interval = keep_alive::interval(Some(PULSE), headers);
+    (location, keep_alive::respond(interval, answer).await).into_response()
 }
 
 /// The thread for a run that names none. A repeated request has to get the same one.
@@ -201,10 +207,11 @@ pub(crate) async fn wait(
     Json(request): Json<GraphRunRequest>,
 ) -> Result<Response, RouteError> {
     let cancels = request.cancels(false);
-    let run = start(&state, &client, &thread, headers, request).await?;
+    let run = start(&state, &client, &thread, headers.clone(), request).await?;
     Ok(awaited(
         state,
         client,
+        &headers,
         thread,
         run.stop_for_people().cancel_on_leaving(cancels),
     )
@@ -320,9 +327,10 @@ pub(crate) async fn join(
     client: Principal,
     Path((thread, run)): Path<(String, String)>,
     Parameters(query): Parameters<GraphJoinQuery>,
+    headers: HeaderMap,
 ) -> Result<Response, RouteError> {
     let run = existing(&state, &client, &thread, &run, query.cancel_on_disconnect).await?;
-    Ok(awaited(state, client, thread, run).await)
+    Ok(awaited(state, client, &headers, thread, run).await)
 }
 
 pub(crate) async fn cancel(
