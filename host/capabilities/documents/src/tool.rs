@@ -3,6 +3,7 @@
 use crate::folder::Omission;
 use crate::index::{Found, SharedIndex, is_damage};
 use anyhow::Result;
+use manes_engine::content::partial::Loss;
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolOutput, ToolSource,
 };
@@ -56,7 +57,7 @@ pub(crate) struct SearchTool {
 
 impl SearchTool {
     /// The call path has checked the arguments against the schema.
-    async fn search(&self, arguments: &str, account: &mut Account<'_>) -> Result<ToolOutput> {
+    async fn search(&self, arguments: &str, account: &mut Account<'_>) -> Result<ToolAnswer> {
         let arguments: Json = serde_json::from_str(arguments)?;
         let query = arguments
             .get("query")
@@ -76,12 +77,17 @@ impl SearchTool {
             }
             None => None,
         };
+        account.log();
         warnings.extend(account.warning.take());
         let passages = self
             .index
             .with(move |index| index.search(&query, vector.as_ref(), limit))
             .await?;
-        Ok(output(&passages, &warnings))
+        let loss = (!warnings.is_empty()).then(|| Loss::new(warnings.join(" ")).note());
+        Ok(ToolAnswer {
+            notes: loss.into_iter().collect(),
+            ..Ok(output(&passages, &warnings)).into()
+        })
     }
 }
 
@@ -102,10 +108,10 @@ impl ToolSource for SearchTool {
         if result.as_ref().is_err_and(is_damage) {
             result = self.search(call.arguments, &mut account).await;
         }
-        let result = result.map_err(|why| ToolError::Unavailable(format!("{why:#}")));
+        let failed = |why: anyhow::Error| Err(ToolError::Unavailable(format!("{why:#}"))).into();
         ToolAnswer {
             cost: Some(account.cost),
-            ..result.into()
+            ..result.unwrap_or_else(failed)
         }
     }
 }

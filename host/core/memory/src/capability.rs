@@ -402,6 +402,11 @@ impl MemoryInstance {
             }
             _ => None,
         };
+        if let Some(why) = account.obstacle.take() {
+            account.warning = None;
+            return Err(format!("the memory cannot be searched by meaning, because {why}").into());
+        }
+        account.log();
         let (scope, words) = (backlog.scope, words.to_owned());
         let searching = self.memory.read(move |entries| {
             let nearest = match &vector {

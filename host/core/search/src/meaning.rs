@@ -60,6 +60,8 @@ pub trait Backlog {
 pub struct Account<'a> {
     /// Says what was searched only by words, and why.
     pub warning: Option<String>,
+    /// Why the model could not be used for the query, or for passages that it would take.
+    pub obstacle: Option<String>,
     pub cost: CallCost,
     guest: &'a GuestContext,
     allowance: Allowance,
@@ -69,6 +71,7 @@ impl<'a> Account<'a> {
     pub const fn new(guest: &'a GuestContext, allowance: Allowance) -> Self {
         Self {
             warning: None,
+            obstacle: None,
             cost: CallCost::NOTHING,
             guest,
             allowance,
@@ -81,9 +84,11 @@ impl<'a> Account<'a> {
             && money.is_none_or(|most| cost.money <= Some(most))
     }
 
-    fn warn(&mut self, warning: String) {
-        tracing::warn!(target: "manes::manifest", "{}", warning.escape_debug());
-        self.warning = Some(warning);
+    /// Logs the warning of a search that goes on without some vectors.
+    pub fn log(&self) {
+        if let Some(warning) = &self.warning {
+            tracing::warn!(target: "manes::manifest", "{}", warning.escape_debug());
+        }
     }
 }
 
@@ -138,7 +143,8 @@ impl Meaning {
         let query = match self.query(query, account).await {
             Ok(query) => query,
             Err(why) => {
-                account.warn(format!("Searched only by words, because {why}."));
+                account.warning = Some(format!("Searched only by words, because {why}."));
+                account.obstacle = Some(why);
                 return Ok(None);
             }
         };
@@ -152,9 +158,11 @@ impl Meaning {
             let why = obstacle
                 .as_deref()
                 .unwrap_or("the embedding model refuses them");
-            account.warn(format!(
+            account.warning = Some(format!(
                 "Searched {missing} of the passages only by words: {why}."
             ));
+            account.obstacle =
+                obstacle.map(|why| format!("{missing} of the passages are not embedded: {why}"));
         }
         Ok(Some(Vector::new(&query)))
     }

@@ -1,4 +1,4 @@
-use super::{listed, manes, results, run};
+use super::{manes, results, run};
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::Desk;
 use crate::models::mock::{Mock, Reply};
@@ -125,7 +125,7 @@ fn finds_and_warns(desk: &Desk, words: &str, warning: &str) {
 }
 
 #[test]
-fn stems_remain_if_the_model_fails_or_hangs() {
+fn a_search_fails_if_the_model_fails_or_hangs() {
     let model = Mock::new(|request| Reply {
         hangs: request.text.contains("slow"),
         ..embeddings(request)
@@ -133,21 +133,16 @@ fn stems_remain_if_the_model_fails_or_hangs() {
     let desk = desk(&model, "", "timeout_s = 60");
     run(&desk, "", &json!([])).ok();
     set(&desk, "ada/a", "Refunds of poison");
-    finds_and_warns(&desk, "refund nonsense", "model failed");
-    let flow = &listed(&desk, "flows --user ada", "flow")[0];
-    let shown = manes(&desk, &format!("flow {flow} --calls"))
-        .exits(0)
-        .stdout;
-    assert!(shown.contains("only by words"), "{shown}");
+    search(&desk, "ada", "refund nonsense").refuses(3, &["by meaning", "model failed"]);
     let patient = std::fs::read_to_string(desk.manifest()).unwrap();
     desk.write_manifest(&patient.replace("timeout_s = 60", "timeout_s = 2"));
-    finds_and_warns(&desk, "refund slow", "no answer");
+    search(&desk, "ada", "refund slow").refuses(3, &["no answer"]);
     desk.write_manifest(&patient);
     finds_and_warns(&desk, "refund", "1 of the passages only by words");
 }
 
 #[test]
-fn stems_remain_if_the_budget_of_a_user_is_used_up() {
+fn a_search_fails_if_the_budget_of_a_user_is_used_up() {
     for budget in ["100 tokens", "$0.10 of e", "1 calls"] {
         let model = Mock::new(embeddings);
         let desk = desk(
@@ -158,7 +153,7 @@ fn stems_remain_if_the_budget_of_a_user_is_used_up() {
         let words = "refund ".repeat(20);
         search(&desk, "ada", &words).ok();
         set(&desk, "ada/a", "Refunds");
-        finds_and_warns(&desk, &words, "a budget leaves no room");
+        search(&desk, "ada", &words).refuses(3, &["a budget leaves no room"]);
         assert_eq!(model.requests().len(), 1);
         search(&desk, "bob", &words).ok();
         assert_eq!(model.requests().len(), 2);
