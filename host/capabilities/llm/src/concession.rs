@@ -7,7 +7,7 @@
 
 use crate::dialect::{Dialect, Format, SchemaSupport};
 use crate::error::EndpointError;
-use crate::prompt::Prompt;
+use crate::prompt::{Entry, Prompt};
 
 impl Dialect {
     /// What to remember of a variant that was answered, if `known` was refused. The server may have refused only one
@@ -41,6 +41,7 @@ impl Dialect {
             takes_hints,
             takes_thinking,
             needs_reasoning,
+            takes_parallel_calls,
             always_thinks,
             takes_sampling,
             takes_forced_tools,
@@ -53,11 +54,50 @@ impl Dialect {
                 takes_hints,
                 takes_thinking,
                 needs_reasoning,
+                takes_parallel_calls,
                 always_thinks,
                 takes_sampling,
                 takes_forced_tools,
                 ..self
             }
+    }
+
+    /// The end of the message for an error that no variant avoids.
+    pub(crate) fn advice(self, error: &EndpointError) -> &'static str {
+        match self.format == Format::Ollama && error.is_context_full() {
+            true => {
+                "; give Ollama a larger context, as in extra_body = { options = { num_ctx = 32768 } }"
+            }
+            false => "",
+        }
+    }
+
+    /// The variant that retells parallel calls one by one, if they may be the cause of an error. The chat templates of open models
+    /// refuse them in words of their own.
+    pub(crate) fn with_single_calls(self, error: &EndpointError, prompt: &Prompt) -> Option<Self> {
+        let reason = error.reason.to_lowercase();
+        let names_them = reason.contains("tool")
+            && ["single", "parallel", "multiple", "only one"]
+                .iter()
+                .any(|word| reason.contains(word));
+        let has_template = matches!(
+            self.format,
+            Format::Chat | Format::Ollama | Format::Converse
+        );
+        let may_be_cause = match error.status? {
+            400 | 422 => {
+                names_them || (has_template && error.may_be_about_file() && !error.is_final())
+            }
+            500 => names_them,
+            _ => false,
+        };
+        let is_parallel =
+            |entry: &Entry| matches!(entry, Entry::Assistant(turn) if turn.calls.len() > 1);
+        (self.takes_parallel_calls && may_be_cause && prompt.entries.iter().any(is_parallel))
+            .then_some(Self {
+                takes_parallel_calls: false,
+                ..self
+            })
     }
 
     /// The variant to try after the server has refused `prompt`. `None` if the error has another cause.

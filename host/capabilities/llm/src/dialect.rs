@@ -56,6 +56,8 @@ pub(crate) struct Dialect {
     pub(crate) takes_thinking: bool,
     /// True if the server refuses an earlier call without its reasoning, which a thread does not keep.
     pub(crate) needs_reasoning: bool,
+    /// False if a message can have only one call of a tool.
+    pub(crate) takes_parallel_calls: bool,
     /// True if the model cannot switch its thinking off.
     pub(crate) always_thinks: bool,
     /// True if the model takes a temperature, `top_p` and `top_k`.
@@ -110,6 +112,7 @@ impl Dialect {
             lacks_version: false,
             takes_thinking: true,
             needs_reasoning: false,
+            takes_parallel_calls: true,
             always_thinks: matches!(format, Format::Gemini | Format::Interactions)
                 && model.contains("-pro"),
             takes_sampling: true,

@@ -172,11 +172,14 @@ impl Endpoint {
             let may_help = |next: &Dialect| {
                 !has_begun && (!listener.takes_events || next.changes_any_body(dialect))
             };
-            match dialect.after(&error, &prompt).filter(may_help) {
+            let next = dialect
+                .after(&error, &prompt)
+                .or_else(|| dialect.with_single_calls(&error, &prompt));
+            match next.filter(may_help) {
                 Some(next) => dialect = next,
                 None => {
                     return Err(EndpointError {
-                        reason: self.cleaned(&error.reason, &used),
+                        reason: self.cleaned(&error.reason, &used) + dialect.advice(&error),
                         may_have_cost: error.may_have_cost || has_begun,
                         is_unanswered: error.is_unanswered && !has_begun,
                         ..error

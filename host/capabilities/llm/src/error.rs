@@ -249,8 +249,13 @@ impl EndpointError {
         if status == 429 && words.contains("request too large") {
             error.may_pass = false;
         }
-        // llama.cpp refuses a text above its batch size with status 500.
-        if status == 500 && words.contains("too large to process") {
+        // llama.cpp refuses a text above its batch size with status 500. Ollama's error for a full context has no status inside a stream.
+        let too_large = [
+            "too large to process",
+            "exceeds the context length",
+            "exceeds the available context size",
+        ];
+        if status == 500 && too_large.iter().any(|part| words.contains(part)) {
             (error.status, error.may_pass) = (Some(413), false);
         }
         error

@@ -1,6 +1,7 @@
 //! Finds a model server on this machine.
 
 use futures_util::future::join_all;
+use manes_manifest::OLLAMA_PORT;
 use reqwest::{Client, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -8,7 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The usual ports of Ollama, LM Studio, llama.cpp and vLLM, in this order.
-const PORTS: [u16; 4] = [11_434, 1_234, 8_080, 8_000];
+const PORTS: [u16; 4] = [OLLAMA_PORT, 1_234, 8_080, 8_000];
 /// Time for a connection. A missing server refuses it at once.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 /// Time for an answer. A server can be busy.
@@ -22,6 +23,16 @@ const LOADING_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct LocalModel {
     pub(crate) url: String,
     pub(crate) name: String,
+}
+
+impl LocalModel {
+    /// Ollama gets its own protocol, because its copy of OpenAI's cannot be kept from cutting a conversation.
+    pub(crate) fn uses(&self) -> String {
+        match self.url.contains(&format!(":{OLLAMA_PORT}/")) {
+            true => format!("ollama/{}", self.name),
+            false => format!("openai/{}", self.name),
+        }
+    }
 }
 
 /// The result of a search for model servers.

@@ -191,6 +191,9 @@ impl Prompt {
             .messages
             .iter()
             .for_each(|message| prompt.add(message));
+        if !dialect.takes_parallel_calls {
+            prompt.separate_calls();
+        }
         let is_question = |entry: &Entry| matches!(entry, Entry::User(_) | Entry::Results(_));
         let ends_empty = matches!(request.messages.last(), Some(Message::User(_)))
             && !prompt.entries.last().is_some_and(is_question);
@@ -246,6 +249,37 @@ impl Prompt {
                     Some(Entry::Results(results)) => results.push(result),
                     _ => self.entries.push(Entry::Results(vec![result])),
                 }
+            }
+        }
+    }
+
+    /// Gives each call a message of its own, which its result follows.
+    fn separate_calls(&mut self) {
+        for entry in std::mem::take(&mut self.entries) {
+            match (self.entries.last_mut(), entry) {
+                (Some(Entry::Assistant(turn)), Entry::Results(mut results))
+                    if turn.calls.len() == results.len() && results.len() > 1 =>
+                {
+                    results.sort_by_key(|result| {
+                        turn.calls.iter().position(|call| call.id == result.id)
+                    });
+                    let later = turn
+                        .calls
+                        .split_off(1)
+                        .into_iter()
+                        .zip(results.split_off(1));
+                    self.entries.push(Entry::Results(results));
+                    for (call, result) in later {
+                        let turn = SentTurn {
+                            text: String::new(),
+                            calls: vec![call],
+                            state: TurnState::default(),
+                        };
+                        self.entries
+                            .extend([Entry::Assistant(turn), Entry::Results(vec![result])]);
+                    }
+                }
+                (_, entry) => self.entries.push(entry),
             }
         }
     }

@@ -20,7 +20,6 @@ use manes_manifest::{
     CloudAuth, LOCAL_CONCURRENCY, Manifest, ModelPrice, ModelSection, SecretSection, SecretValue,
     VariableValue,
 };
-use manes_policy::budget::Budgets;
 use manes_policy::classifier::{DEFAULT_MODEL, MODELS};
 use manes_policy::function::unversioned;
 use manes_policy::grants::{EffectClaims, Grants};
@@ -155,7 +154,8 @@ impl ModelFactory {
                 settings: hashed,
                 gate: Gate::new(&format!("model.{name}"), most.unwrap_or(u32::MAX), patience),
                 name: name.clone(),
-                price,
+                // A server that was only found may be a gateway.
+                price: price.filter(|_| !is_found),
                 label,
                 section,
                 source,
@@ -165,13 +165,6 @@ impl ModelFactory {
             models.insert(name, model);
         }
         let models = ModelSet(models);
-        for warning in missing_prices(manifest, &models)
-            .into_iter()
-            .chain(missing_guardrails(&models))
-        {
-            // Also commands that show no other warning of their host show this one.
-            tracing::warn!(target: "manes::manifest", "{warning}");
-        }
         let version = Digest(hash("models", &[identity.join("\n").as_bytes()]));
         let mut last = self.last.lock();
         let is_same = |known: &&CreatedModels| {
@@ -234,7 +227,7 @@ impl ModelFactory {
             ),
         }
         let model = model.or(known);
-        let uses = model.as_ref().map(|model| format!("openai/{}", model.name));
+        let uses = model.as_ref().map(LocalModel::uses);
         ModelSection {
             url: model.map(|model| model.url),
             ..ModelSection::new(uses.unwrap_or_else(|| BUILT_IN.to_owned()))
@@ -283,55 +276,12 @@ pub(crate) fn at(name: &str, why: &str) -> String {
     format!("[model.{name}]: {why}")
 }
 
-/// Scripts and servers without a credential cost nothing.
+/// Scripts and servers without a credential cost nothing. A manifest with a budget in dollars has to say so for each server.
 pub(crate) fn price(section: &ModelSection, credentials: &Credentials) -> Option<ModelPrice> {
     let is_free = credentials.key.is_none()
         && section.auth.is_none()
         && !section.headers.values().any(VariableValue::is_secret);
     section.price.or(is_free.then(ModelPrice::default))
-}
-
-/// Warns of each model on a server whose calls a budget in dollars cannot count.
-fn missing_prices(manifest: &Manifest, models: &ModelSet) -> BTreeSet<String> {
-    let mut warnings = BTreeSet::new();
-    for agent in manifest.agent.values() {
-        let budgets = Budgets {
-            own: agent.budget.clone(),
-            shared: manifest.budget.clone(),
-        };
-        let is_limited = |name: &&String| {
-            budgets.need_price(name) && agent.models.iter().any(|rule| rule.matches(name))
-        };
-        let asked = models.0.keys().filter(is_limited);
-        for model in asked.flat_map(|name| models.chain(name)) {
-            if model.section.price.is_none() && matches!(model.source, ModelSource::Endpoint(_)) {
-                let result = match model.price {
-                    Some(_) => "does not limit its calls",
-                    None => "refuses its calls",
-                };
-                warnings.insert(format!(
-                    "[model.{}] has no `price`, so the budget in dollars {result}; add its dollars for a million tokens, \
-                     as in price = {{ input = 3, output = 15 }}, or zeros if it is free",
-                    model.name
-                ));
-            }
-        }
-    }
-    warnings
-}
-
-/// Warns of each fallback that would answer without the guardrail of its model.
-fn missing_guardrails(models: &ModelSet) -> Vec<String> {
-    let is_guarded = |model: &&Model| {
-        ["guardrailConfig", "modelArmorConfig"]
-            .iter()
-            .any(|field| model.section.extra_body.contains_key(*field))
-    };
-    let warnings = models.0.values().filter(is_guarded).flat_map(|Model { name, .. }| {
-        let unguarded = models.chain(name).into_iter().filter(move |other| !is_guarded(other));
-        unguarded.map(move |other| format!("[model.{name}] sets a guardrail, but its fallback [model.{}] answers without one", other.name))
-    });
-    warnings.collect()
 }
 
 /// The values of a section that may come from secrets.

@@ -22,6 +22,7 @@ mod invalid;
 mod lock;
 mod memory;
 mod model;
+mod model_problems;
 mod nats;
 mod needs;
 mod openapi;
@@ -71,6 +72,7 @@ pub use lock::{ComponentLock, LockedComponent, REGISTRY_SCHEME};
 pub use manes_policy::did_you_mean;
 pub use memory::MemorySection;
 pub use model::{CloudAuth, LOCAL_CONCURRENCY, ModelPrice, ModelSection};
+pub use model_problems::OLLAMA_PORT;
 pub use nats::{NatsFormat, NatsInput, NatsOutput, NatsSection, NatsStart, PassedHeader};
 pub use openapi::{ApiFiles, OpenApiSection};
 pub use outside::{OutsideSection, outside_name};
@@ -132,15 +134,21 @@ pub struct Manifest {
     #[serde(deserialize_with = "times::retain_threads")]
     #[schemars(with = "Option<String>", extend("examples" = ["90d"]))]
     pub retain_threads: Option<std::time::Duration>,
-    /// How long an event [waits out an outage](recovery.md#outages) of a model or a service before it becomes a dead letter. Without
-    /// this key, it gets only the `attempts` of its agent, which take about two minutes. The key does not apply to an agent with `attempts = 1`.
-    #[serde(deserialize_with = "times::retry_for")]
-    #[schemars(with = "Option<String>", extend("examples" = ["1h"]))]
+    /// How long an event [waits out an outage](recovery.md#outages) of a model or a service before it becomes a dead letter. With
+    /// `"off"`, it gets only the `attempts` of its agent, which take about two minutes. The key does not apply to an agent with `attempts = 1`.
+    #[serde(
+        deserialize_with = "times::retry_for",
+        default = "times::seconds::<3600>"
+    )]
+    #[schemars(with = "Option<String>", extend("default" = "1h", "examples" = ["off"]))]
     pub retry_for: Option<std::time::Duration>,
-    /// After this time, a chat completion that is not streamed gets status 200 and white space, so that
-    /// [a proxy keeps waiting](recovery.md#slow-answers) for the answer. A later failure appears only in the body.
-    #[serde(deserialize_with = "times::keep_alive")]
-    #[schemars(with = "Option<String>", extend("examples" = ["30s"]))]
+    /// After this time, an answer that is not streamed gets status 200 and white space, so that
+    /// [a proxy keeps waiting](recovery.md#slow-answers) for it. A later failure breaks the connection. With `"off"`, the host stays silent.
+    #[serde(
+        deserialize_with = "times::keep_alive",
+        default = "times::seconds::<30>"
+    )]
+    #[schemars(with = "Option<String>", extend("default" = "30s", "examples" = ["off"]))]
     pub keep_alive: Option<std::time::Duration>,
     /// Whether a [rule that cannot do what it says](rules.md#mistakes-that-manes-reports) makes the manifest invalid. Otherwise Manes only warns.
     pub strict_rules: bool,

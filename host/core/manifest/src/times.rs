@@ -15,21 +15,40 @@ pub(crate) fn retain_threads<'de, D: Deserializer<'de>>(deserializer: D) -> Pars
 }
 
 pub(crate) fn retry_for<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
-    parse(deserializer, "\"1h\"")
+    parse_or_off(deserializer, "\"1h\", or \"off\"")
 }
 
 pub(crate) fn keep_alive<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
-    parse(deserializer, "\"15s\"")
+    parse_or_off(deserializer, "\"15s\", or \"off\"")
+}
+
+/// The default of a key that can be `"off"`.
+#[expect(
+    clippy::unnecessary_wraps,
+    reason = "serde needs the type of the field"
+)]
+pub(crate) const fn seconds<const SECONDS: u64>() -> Option<Duration> {
+    Some(Duration::from_secs(SECONDS))
 }
 
 pub(crate) fn every<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
     parse(deserializer, "\"1m\"")
 }
 
-/// Zero is refused, because it often means "no limit".
 fn parse<'de, D: Deserializer<'de>>(deserializer: D, example: &str) -> Parsed<'de, D> {
-    let text = String::deserialize(deserializer)?;
-    match humantime::parse_duration(&text) {
+    time::<D>(&String::deserialize(deserializer)?, example)
+}
+
+fn parse_or_off<'de, D: Deserializer<'de>>(deserializer: D, example: &str) -> Parsed<'de, D> {
+    match &*String::deserialize(deserializer)? {
+        "off" => Ok(None),
+        text => time::<D>(text, example),
+    }
+}
+
+/// Zero is refused, because it often means "no limit".
+fn time<'de, D: Deserializer<'de>>(text: &str, example: &str) -> Parsed<'de, D> {
+    match humantime::parse_duration(text) {
         Ok(time) if time >= Duration::from_secs(1) => Ok(Some(time)),
         _ => Err(D::Error::custom(format!(
             "{text:?} is not a time of a second or more, such as {example}"

@@ -129,6 +129,7 @@ impl Manifest {
     pub(crate) fn idle_lines(&self, catalog: &Catalog) -> Vec<Placed<'_>> {
         let mut found = self.idle_topics();
         found.extend(self.idle_tool_names(catalog));
+        found.extend(self.model_problems());
         found.extend(self.conditions_beside_results());
         for (topic, rules) in &self.flow {
             let agents = self.agent.values().map(|agent| self.agent_grants(agent));

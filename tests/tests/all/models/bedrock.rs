@@ -150,7 +150,7 @@ fn a_request_loses_what_its_other_parts_rule_out() {
 }
 
 #[test]
-fn a_guardrail_that_may_not_apply_causes_a_warning() {
+fn a_fallback_without_the_guardrail_is_refused() {
     let model = Mock::new(|_| Converse.say("Hello"));
     let first = model.model(
         "default",
@@ -162,10 +162,14 @@ fn a_guardrail_that_may_not_apply_causes_a_warning() {
         "bedrock/m",
         "extra_body.guardrail_config.guardrailVersion = '1'",
     );
-    let log = ask(&clerk(&[&first, &other]), "Hi").ok().stderr;
-    assert!(
-        log.contains("[model.other] answers without one")
-            && log.contains("did you mean guardrailConfig?"),
-        "{log}"
+    ask(&clerk(&[&first, &other]), "Hi").refuses(
+        2,
+        &[
+            "[model.other] answers without one",
+            "extra_body.guardrailConfig",
+        ],
     );
+    let misspelt = other.replace("model.other", "model.default");
+    let log = ask(&clerk(&[&misspelt]), "Hi").ok().stderr;
+    assert!(log.contains("did you mean guardrailConfig?"), "{log}");
 }

@@ -23,8 +23,6 @@ fn the_real_cost_replaces_the_reserved_one() {
     }
     let refused = desk_refused(&server, "openai/hello", "$0.03 per day", PRICE);
     assert!(refused.contains("this needs $0.04"), "{refused}");
-    let refused = desk_refused(&server, "openai/hello", "$1 per day", "");
-    assert!(refused.contains("its price is not known"), "{refused}");
 }
 
 /// The error of a flow that a budget refuses.

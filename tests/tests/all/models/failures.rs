@@ -226,19 +226,44 @@ fn a_higher_limit_does_not_take_the_budget_from_concurrent_calls() {
 }
 
 #[test]
-fn a_budget_in_dollars_without_a_price_gets_a_warning() {
+fn a_budget_in_dollars_needs_the_price_of_each_model_that_it_counts() {
     let model = Mock::new(|_| Reply::say("Hello."));
-    for (price, warns) in [("", true), (PRICE, false)] {
-        let ran = ask(
-            &clerk(&["budget = [\"$1 per day\"]", &model.section(price)]),
-            "x",
-        )
-        .ok();
-        assert_eq!(
-            ran.stderr.contains("[model.default] has no `price`"),
-            warns,
-            "{}",
-            ran.stderr
-        );
+    let (free, spare) = (
+        "price = { input = 0, output = 0 }",
+        model.model("spare", "openai/m", ""),
+    );
+    let desk = |section: &str| clerk(&["budget = ['$1 per day']", section, &spare]);
+    ask(&desk(&model.section("")), "x").refuses(2, &["[model.default]", "has no `price`", free]);
+    let with_spare = model.section(&format!("{free}\nfallback = ['spare']"));
+    ask(&desk(&with_spare), "x").refuses(2, &["[model.spare]", free]);
+    assert!(model.requests().is_empty());
+    ask(&desk(&model.section(free)), "x").ok();
+    ask(&desk("[model.default]\nuses = 'script'"), "x").ok();
+}
+
+#[test]
+fn ollama_refuses_a_conversation_instead_of_cutting_it() {
+    let full = serde_json::json!({ "error": "the input length exceeds the context length" });
+    for status in [400, 413, 200] {
+        let body = format!("{full}\n");
+        let model = Mock::new(move |_| Reply {
+            headers: "content-type: application/x-ndjson\r\n".to_owned(),
+            ..Reply::json(status, &body)
+        });
+        ask(&clerk(&[&model.model("default", "ollama/m", "")]), "x").refuses(3, &["num_ctx"]);
+        let sent = &model.requests()[0].body;
+        assert_eq!([&sent["truncate"], &sent["shift"]], [false, false]);
     }
+    let copy = clerk(&["[model.default]\nuses = 'openai/m'\nurl = 'http://localhost:11434/v1'"]);
+    let refusal = manes_runtime::manifest::Manifest::read(&copy.manifest())
+        .unwrap_err()
+        .to_string();
+    assert!(refusal.contains("uses = \"ollama/m\""), "{refusal}");
+}
+
+#[test]
+fn clients_reach_no_model_that_the_manifest_does_not_name() {
+    Cmd::manes(&clerk(&[]))
+        .args(["up", "--listen", "127.0.0.1:0"])
+        .refuses(2, &["clerk", "[model.default]"]);
 }

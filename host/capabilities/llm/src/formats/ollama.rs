@@ -49,6 +49,9 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         "think": think,
         "options": present(json!({ "num_predict": prompt.limit.tokens, "temperature": prompt.temperature })),
         "stream": true,
+        // Otherwise the server drops the oldest messages, or the beginning of the context while it answers, and reports nothing.
+        "truncate": false,
+        "shift": false,
     });
     WireRequest::new("api/chat", body, read)
 }

@@ -24,8 +24,8 @@ impl AttemptContext {
     ) -> Result<CallCharge, String> {
         if cost.needed.money.is_none() && self.budgets.need_price(target) {
             return Err(format!(
-                "a budget limits the money for {target}, but its price is not known; add `price` to the section \
-                 of the model, and to those of its fallbacks"
+                "a budget limits the money for {target}, but its price is not known; add price = {{ input = 3, output = 15 }}, \
+                 or zeros if it is free, to the section of the model and to those of its fallbacks"
             ));
         }
         Ok(CallCharge {

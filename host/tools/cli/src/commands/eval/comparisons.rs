@@ -26,6 +26,16 @@ pub(super) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
     args.judge
         .iter()
         .try_for_each(|judge| check_judge(&files, judge))?;
+    for manifest in [&files]
+        .into_iter()
+        .chain(&changed)
+        .filter(|_| options.budget.is_some())
+    {
+        let checked = manifest.check_prices(args.judge.as_deref());
+        checked.map_err(|why| {
+            crate::exit::usage(format!("--budget cannot count all calls, because {why}"))
+        })?;
+    }
     let flows = chosen(global, args).await?;
     for manifest in [&files].into_iter().chain(&changed) {
         build::refresh(manifest).await?;
@@ -68,11 +78,6 @@ pub(super) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
         Ok(()) if global.json => {}
         Ok(()) => print_note!("the dashboard shows each turn side by side, under Comparisons"),
         Err(error) => print_note!("the dashboard cannot show this comparison: {error}"),
-    }
-    if options.budget.is_some() && report.requests > 0 && report.view.spent == 0 {
-        print_note!(
-            "--budget does not limit a model without a `price` and a key, which counts as free"
-        );
     }
     let recorded: Vec<String> = report
         .view
