@@ -221,7 +221,11 @@ impl TestHost {
     /// Returns the text of `manes.toml`.
     #[must_use]
     pub fn manifest(&self) -> String {
-        let mut text = format!("results = [{}]\n", self.results.join(", "));
+        // The tests count the attempts of agents that never stop asking for a retry.
+        let mut text = format!(
+            "retry_for = \"off\"\nresults = [{}]\n",
+            self.results.join(", ")
+        );
         for section in &self.sections {
             let component = quoted(&section.component.to_string_lossy());
             // Writing to a String cannot fail.

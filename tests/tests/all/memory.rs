@@ -211,7 +211,10 @@ fn all_flows_succeed(desk: &Desk) {
 #[test]
 fn only_a_retry_right_after_a_conflict_is_free() {
     let desk = desk(&[("a", ALL)]);
-    desk.write_manifest(&format!("{}attempts = 2\n", desk_text(&desk)));
+    desk.write_manifest(&format!(
+        "retry_for = 'off'\n{}attempts = 2\n",
+        desk_text(&desk)
+    ));
     steps(&desk, "a", &json!([["put", "shared/x", 1]]));
     let (get, put) = (json!(["get", "shared/x"]), json!(["put", "shared/x", 2, 0]));
     let cases = [

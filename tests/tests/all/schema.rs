@@ -199,7 +199,6 @@ fn every_manifest_of_the_repository_is_valid() {
         let text = std::fs::read_to_string(&path).expect("a manifest");
         let text = text
             .replace("{{name}}", "filled")
-            .replace("{{service}}", manes_build::project::SERVICE_SETTINGS)
             .replace("{{file}}", "filled");
         assert_eq!(
             check_with_schema(&validator, &text),

@@ -167,7 +167,7 @@ impl Office {
     ) -> Result<Option<FlowView>> {
         let component = manes_tests::components::path("payer");
         let text = format!(
-            "results = [\"paid\"]\n[agent.payer]\ncomponent = {component:?}\nsubscribe = [\"bill\"]\npublish = [\"paid\"]\n\
+            "retry_for = 'off'\nresults = [\"paid\"]\n[agent.payer]\ncomponent = {component:?}\nsubscribe = [\"bill\"]\npublish = [\"paid\"]\n\
              models = [\"default\"]\ntools = [\"*\"]\nmemory = [\"shared/*\"]\n{lines}"
         );
         let manifest =

@@ -64,7 +64,7 @@ pub struct RoleSection {
     #[schemars(range(max = HISTORY_KIB_MAX))]
     pub history_kib: u32,
     /// True if a full history gives up two thirds of its room at once, so that providers can [cache a long thread](models.md#long-threads).
-    #[serde(default)]
+    #[serde(default = "default_steps")]
     pub history_steps: bool,
     /// The number of times that the model may answer in one turn: once for each round of tool calls, and once at the end. The default of 50 is also the minimum.
     #[schemars(range(min = 50), extend("examples" = [500]))]
@@ -96,6 +96,10 @@ pub struct RoleExample {
 
 const fn default_history() -> u32 {
     16
+}
+
+const fn default_steps() -> bool {
+    true
 }
 
 fn default_model() -> String {

@@ -89,14 +89,7 @@ pub const PATTERNS: [Pattern; 7] = [
 /// # Errors
 /// A file cannot be written.
 pub fn create_team(folder: &Path, pattern: Pattern, name: &str) -> Result<()> {
-    let mut files = files(&format!("patterns/{}", pattern.name), name);
-    for (_, manifest) in files
-        .iter_mut()
-        .filter(|(path, _)| path.ends_with("manes.toml"))
-    {
-        manifest.insert_str(0, &format!("{SERVICE_SETTINGS}\n"));
-    }
-    write(folder, files)
+    write(folder, files(&format!("patterns/{}", pattern.name), name))
 }
 
 /// The files of a new project, with their paths. `folder` has the templates.
@@ -127,16 +120,6 @@ fn collect(root: &Path, folder: &Dir<'_>, name: &str, files: &mut Vec<(PathBuf, 
     }
 }
 
-/// The settings that every new project with agents gets. Older projects keep their behaviour without them.
-pub const SERVICE_SETTINGS: &str = "\
-# An event waits this long for a model or a service that is down.
-retry_for = \"1h\"
-# A slow answer to a chat client sends white space at this interval, so that proxies keep waiting.
-keep_alive = \"30s\"
-# A rule that cannot do what it says is an error, and not only a warning.
-strict_rules = true
-";
-
 /// Replaces the placeholders of a template.
 fn filled(text: &str, name: &str) -> String {
     let wit = wit_name(name);
@@ -144,7 +127,6 @@ fn filled(text: &str, name: &str) -> String {
         .replace("{{type}}", &name.to_upper_camel_case())
         .replace("{{file}}", &name.replace('-', "_"))
         .replace("{{plain}}", &wit)
-        .replace("{{service}}", SERVICE_SETTINGS)
         .replace("{{wit}}", &escaped(&wit))
 }
 

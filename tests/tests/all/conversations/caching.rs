@@ -48,7 +48,6 @@ fn price_of_chat(keys: &str, context: usize, thread: Option<&str>) -> usize {
     });
     let desk = clerk(&[
         keys,
-        "history_steps = true",
         "tools = ['shop/find']",
         &model.section("max_tokens = 999"),
         &shop.server("shop"),
@@ -102,7 +101,6 @@ fn a_server_that_refuses_the_ids_in_a_thread_gets_others() {
     });
     let shop = Mock::obliging(&["find"]);
     let desk = clerk(&[
-        "history_steps = true",
         "tools = ['shop/find']",
         &model.section(""),
         &shop.server("shop"),
@@ -129,6 +127,7 @@ fn without_steps_a_thread_retells_each_call_by_itself() {
     });
     let shop = Mock::obliging(&["find"]);
     let desk = clerk(&[
+        "history_steps = false",
         "tools = ['shop/find']",
         &model.section(""),
         &shop.server("shop"),
@@ -180,19 +179,41 @@ fn a_flow_shows_its_cached_share_and_its_case_ignores_how_the_thread_is_stored()
 }
 
 #[test]
-fn the_doctor_suggests_steps_until_a_role_has_them() {
-    let model = Mock::new(|_| Reply::say("Hello"));
-    for (keys, is_suggested) in [
-        ("", true),
-        ("history_steps = true", false),
-        ("history_kib = 0", false),
+fn a_server_that_takes_one_call_in_a_message_gets_them_one_by_one() {
+    for (status, refusal) in [
+        (500, "This model only supports single tool-calls at once!"),
+        (400, "invalid messages"),
     ] {
-        let desk = clerk(&[keys, &model.section("")]);
-        let said = manes(&desk, "doctor").run().stdout;
+        let model = Mock::new(move |request| {
+            let mut messages = request.body["messages"].as_array().unwrap().iter();
+            match request.number {
+                0 => Reply::chat(
+                    &[0, 1].map(|page| call(page, "shop__find", json!({ "page": page }))),
+                    "tool_calls",
+                ),
+                _ if messages.any(|message| message["tool_calls"][1].is_object()) => {
+                    Reply::error(status, refusal)
+                }
+                _ => Reply::say("ok"),
+            }
+        });
+        let shop = Mock::obliging(&["find"]);
+        let desk = clerk(&[
+            "tools = ['shop/find']",
+            &model.section(""),
+            &shop.server("shop"),
+        ]);
+        let _up = desk.up();
+        for question in ["Find it.", "Book it."] {
+            ask(&desk, question).args(["--thread", "t"]).ok();
+        }
+        let requests = model.requests();
+        let roles = requests[3].body["messages"].as_array().unwrap().iter();
+        let roles = Vec::from_iter(roles.map(|message| message["role"].as_str().unwrap()));
         assert_eq!(
-            said.contains("long threads of clerk"),
-            is_suggested,
-            "{said}"
+            roles.join(" "),
+            "system user assistant tool assistant tool assistant user"
         );
+        assert_eq!(requests.len(), 4);
     }
 }

@@ -259,7 +259,7 @@ pub(crate) fn an_operator_decides_about_an_attempt_that_departs_from_the_record(
 fn a_tool_that_fails_after_its_write_has_had_an_effect() {
     let model = Mock::new(|request| Reply::say(&format!("wording {}", request.number)));
     let desk = Desk::new(&format!(
-        "[agent.payer]\ncomponent = {:?}\nsubscribe = [\"bill\"]\nmodels = [\"default\"]\ntools = [\"bank/*\"]\nmemory = [\"shared/*\"]\n\
+        "retry_for = 'off'\n[agent.payer]\ncomponent = {:?}\nsubscribe = [\"bill\"]\nmodels = [\"default\"]\ntools = [\"bank/*\"]\nmemory = [\"shared/*\"]\n\
          [capability.bank]\ncomponent = {:?}\ndirectories = [{{ host = \"files\", guest = \"/files\", access = \"read-write\" }}]\n{}",
         component("payer"),
         component("fragile"),

@@ -88,7 +88,6 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         .chain([confinement(global)])
         .chain(Box::pin(workspaces(global)).await)
         .chain(Box::pin(models(global)).await)
-        .chain(histories(global))
         .chain(capabilities(global).unwrap_or_default())
         .chain(Box::pin(nats(global)).await)
         .chain(rules(global).await);
@@ -287,30 +286,6 @@ async fn models(global: &Global) -> Vec<DoctorCheck> {
     };
     let names = manes_llm::ModelFactory::dropping_tools(&manifest).await;
     names.into_iter().map(check).collect()
-}
-
-/// The roles whose long threads a provider cannot cache.
-fn histories(global: &Global) -> Option<DoctorCheck> {
-    let manifest = context::manifest(global).ok()?;
-    let roles = manifest
-        .role
-        .iter()
-        .filter(|(_, role)| role.history_kib > 0 && !role.history_steps);
-    let names = Vec::from_iter(roles.map(|(name, _)| name.as_str()));
-    let more = if names.len() > 1 {
-        format!(" and {} more", names.len() - 1)
-    } else {
-        String::new()
-    };
-    let found = format!(
-        "a provider cannot cache the long threads of {}{more}",
-        names.first()?
-    );
-    Some(DoctorCheck::open(
-        "history",
-        found,
-        "set `history_steps = true` in each role that chats, which lowers the price of its input",
-    ))
 }
 
 /// The grants that match no import, and the granted capabilities and tools that agents would lack.

@@ -7,7 +7,6 @@ use crate::{build, paths, render};
 use anyhow::Context as _;
 use manes_build::existing::{self, Draft, Entry, LANGGRAPH_FILE, Mode, Surveyor};
 use manes_build::language::Language;
-use manes_build::project::SERVICE_SETTINGS;
 use manes_build::toolchain::Toolchain;
 use manes_runtime::manifest::Manifest;
 use std::fs::File;
@@ -75,9 +74,7 @@ pub(super) async fn write_manifest(
     let draft = Draft::new(name, &entry, &survey, mode, folder);
     let text = draft.text();
     Manifest::parse(&text, folder).map_err(usage)?;
-    match File::create_new(&global.manifest)
-        .and_then(|mut new| write!(new, "{SERVICE_SETTINGS}\n{text}"))
-    {
+    match File::create_new(&global.manifest).and_then(|mut new| new.write_all(text.as_bytes())) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
             if is_proposed && !asks && !global.json {
                 print_reasons(reasons);
