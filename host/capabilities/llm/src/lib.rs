@@ -21,6 +21,7 @@
 //! | `answer` | checks answers against a JSON schema |
 //! | `local` | finds a model server on this machine |
 //! | `setup` | creates the models that a manifest defines |
+//! | `legacy` | turns that earlier versions have stored |
 //! | `types` | the types of `wit/llm/llm.wit` |
 //!
 //! Invariant: a credential is only in `endpoint`. Errors and notes go through
@@ -38,6 +39,7 @@ mod files;
 mod fitting;
 mod formats;
 mod frames;
+mod legacy;
 mod listener;
 mod local;
 mod model;

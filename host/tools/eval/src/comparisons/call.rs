@@ -1,5 +1,6 @@
 //! Describes a recorded call and a new one in the same way, so that they can be compared.
 
+use crate::legacy;
 use manes_engine::content::{own, snippet};
 use manes_engine::interface::find_function;
 use manes_engine::provider::is_draft;
@@ -99,12 +100,7 @@ impl Call {
     }
 
     pub(super) fn question(asked: QuestionBody) -> Self {
-        // Up to version 0.4, a question did not name the function of a capability. The call that follows it does.
-        let target = asked
-            .about
-            .split_once('#')
-            .filter(|(interface, _)| interface.contains(':'))
-            .map_or(&*asked.about, |(interface, _)| interface);
+        let target = legacy::question_target(&asked.about);
         Self::new(Kind::Question, target, asked.arguments)
     }
 
