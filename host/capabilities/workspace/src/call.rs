@@ -4,19 +4,19 @@ use crate::answer::Answer;
 use crate::error::{Result, WorkspaceError};
 use crate::history::{self, FlowHistory, Line, Owner, Recorder, State, Step};
 use crate::image::Image;
+use crate::legacy;
 use crate::patch;
 use crate::sandbox::Sandbox;
 use crate::seats::{Running, Seats};
 use crate::site::Site;
 use crate::tools::Request;
-use crate::tree::{OLD_SHELL, WORKSPACE};
+use crate::tree::WORKSPACE;
 use crate::wire::{Action, Done, Order, Ran, Report, Setup, Stop, mib};
 use manes_engine::journal::RootEvent;
 use manes_engine::provider::GuestContext;
 use manes_ledger::{Ledger, RecordQuery};
 use manes_manifest::WorkspaceScope;
 use manes_policy::classifier::{CallFacts, Classification};
-use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -183,10 +183,7 @@ impl Call {
 
     fn setup(&self, state: &State) -> Result<Setup> {
         let mut setup = self.site.setup();
-        if state.tree.contains_key(Path::new(OLD_SHELL)) {
-            let author = state.author(&self.ledger, OLD_SHELL)?;
-            setup.heir = author.or_else(|| Some(self.guest.journal.subject().agent.clone()));
-        }
+        setup.heir = legacy::heir(state, &self.ledger, &self.guest.journal.subject().agent)?;
         let outside = state
             .origins
             .iter()

@@ -12,6 +12,7 @@
 //! | `patch`, `export` | the difference between two states, and the files of one in a folder |
 //! | `scan`, `unpack` | the way from a folder to the values of [`manes_files`], and back |
 //! | `git_index`, `skip` | what git tracks, and what the manifest leaves out |
+//! | `legacy` | what earlier versions have recorded |
 
 mod answer;
 mod attendant;
@@ -21,6 +22,7 @@ mod factory;
 mod git_index;
 mod image;
 mod layout;
+mod legacy;
 pub mod patch;
 mod sandbox;
 mod scan;

@@ -24,7 +24,7 @@ pub(crate) struct Setup {
     pub(crate) place: String,
     /// The names of the files that were moved out of the copy.
     pub(crate) departed: Vec<OsString>,
-    /// The agent that continues the [shell of version 0.5.0](crate::tree::OLD_SHELL).
+    /// The agent that continues a [shell that all agents have shared](crate::legacy::SHELL).
     pub(crate) heir: Option<String>,
 }
 

@@ -10,8 +10,6 @@ pub use manes_policy::grants::WORKSPACE;
 
 /// The current folder and the variables of each agent, in a file with its name. Commands cannot reach this folder.
 pub const SHELLS: &str = "/shells";
-/// Version 0.5.0 has kept them here, for all agents together.
-pub const OLD_SHELL: &str = "/home/agent/.manes-shell";
 /// The folders of a sandbox whose content is recorded. The first keeps its name, wherever commands find it.
 pub const ROOTS: [&str; 4] = [WORKSPACE, manes_policy::grants::HOME, SHELLS, "/tmp"];
 /// Files are stored in pieces of this size, so a line at the end of a long log does not store the log again.

@@ -1,8 +1,8 @@
 //! Carries the current folder and the exported variables from one command of an agent to its next. They are in a file, and so a part of each step.
 
 use super::files;
+use crate::legacy;
 use crate::scan::open;
-use crate::tree::OLD_SHELL;
 use rustix::fs::OFlags;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -55,7 +55,7 @@ impl Variables {
             Ok(mut file) => drop(file.read_to_end(&mut list)?),
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
             Err(_) if self.heir.as_deref() == Some(agent) => {
-                list = files::content(OLD_SHELL.as_ref()).unwrap_or_default()
+                list = files::content(legacy::SHELL.as_ref()).unwrap_or_default()
             }
             Err(_) => {}
         }
