@@ -109,6 +109,6 @@ fn a_host_shares_no_ledger_with_a_distant_release() {
     run(&desk, &ledger, &json!([])).ok();
     beside_a_host(&server, of_0_5, || {
         let compact = manes(&desk, &ledger).args(["compact", "--older-than", "0s"]);
-        compact.refuses(1, &refusal);
+        compact.refuses(2, &refusal);
     });
 }
