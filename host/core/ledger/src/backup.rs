@@ -156,7 +156,9 @@ impl CopyProgress {
 }
 
 /// True if `folder` is a backup, or a copy of one, that no host has continued.
-#[must_use]
-pub fn is_backup(folder: &Path) -> bool {
+///
+/// # Errors
+/// The folder cannot be listed.
+pub fn is_backup(folder: &Path) -> io::Result<bool> {
     LedgerFiles::new(Arc::new(RealDisk), folder).is_backup()
 }

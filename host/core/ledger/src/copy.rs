@@ -303,6 +303,9 @@ impl LedgerWriter {
     /// Begins to append blocks to `log`. The first one says that this host leads. It also enrols this
     /// host's key, if the ledger does not know the key yet and this machine has the root key.
     fn lead(&mut self, log: Arc<dyn SharedLog>) -> Result<(), OpenError> {
+        // A copy that still follows may not have seen an erasure yet. This one has all blocks.
+        let absent = self.chain.verifier().absent_bodies();
+        OpenError::missing_bodies(absent, false).map_or(Ok(()), Err)?;
         self.finish_rotation()?;
         let key = self.chain.host();
         let mut records = Vec::new();

@@ -166,6 +166,8 @@ impl BlockStore {
         segment: u32,
         records: &[Range<u64>],
     ) -> Result<ErasedBodies, LedgerError> {
+        // First, because the last segment grows.
+        let blocks = self.block_hashes_of(segment)?.len();
         let path = self.files.segment(segment);
         let bytes = self
             .files
@@ -173,9 +175,10 @@ impl BlockStore {
             .read(&path)
             .map_err(LedgerError::read(&path))?;
         // Each compaction asks for all old segments, and packing takes much longer than reading.
-        match stores_any(&bytes, records) {
+        match stores_any(&bytes, blocks, records) {
             Some(false) => Ok(ErasedBodies::default()),
-            _ => Ok(self.rewrite(segment, records)?.erased),
+            Some(true) => Ok(self.rewrite(segment, records)?.erased),
+            None => Err(LedgerError::damaged(path, 0, DAMAGED)),
         }
     }
 
@@ -322,10 +325,11 @@ fn rewrite(bytes: &[u8], segment: u32, records: &[Range<u64>]) -> Option<Rewritt
     })
 }
 
-/// True if a segment stores the body of one of `records`. `None` if a block is malformed.
-fn stores_any(bytes: &[u8], records: &[Range<u64>]) -> Option<bool> {
-    for found in Frames::new(bytes).ok()?.map_while(Result::ok) {
-        if without(bytes, found, records)?.1 > 0 {
+/// True if the first `blocks` blocks of a segment store the body of one of `records`. `None` if one of them is damaged or absent.
+fn stores_any(bytes: &[u8], blocks: usize, records: &[Range<u64>]) -> Option<bool> {
+    let mut frames = Frames::new(bytes).ok()?;
+    for _ in 0..blocks {
+        if without(bytes, frames.next()?.ok()?, records)?.1 > 0 {
             return Some(true);
         }
     }

@@ -1,7 +1,9 @@
 //! Errors of a ledger, and the state in which each error leaves the ledger.
 
 use crate::keystore::KeystoreError;
+use manes_format::absent::AbsentBodies;
 use manes_format::ids::{LedgerId, PublicKey};
+use manes_format::record::RecordKind;
 use manes_format::verify::{ExtendsError, Violation};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -72,6 +74,16 @@ pub enum LedgerError {
         /// Description of the damage.
         what: Arc<str>,
     },
+    /// A record is intact, but its body has an unknown form.
+    #[error(
+        "this version of Manes cannot read record {index}: {why}; use the version that wrote the ledger last"
+    )]
+    Unreadable {
+        /// Index of the record.
+        index: u64,
+        /// What was expected, and what does not fit.
+        why: String,
+    },
     /// Reading failed. Nothing was changed.
     #[error("failed to read {}: {source}", path.display())]
     Read {
@@ -141,7 +153,8 @@ pub enum OpenError {
     /// This machine writes the same ledger in another folder.
     #[error(
         "{} is a copy: this machine writes this ledger in {}, and two copies that diverge prove \
-         nothing; work in that folder, or move it away first if this copy is to replace it",
+         nothing; work in that folder, or move it away first if this copy is to replace it. If you cannot \
+         read that folder, and nobody uses it any more, run `manes restore --accept-head`",
         folder.display(),
         other.display()
     )]
@@ -186,6 +199,22 @@ pub enum OpenError {
         offset: u64,
         /// Description of the damage.
         what: String,
+    },
+    /// Bodies are absent that no erasure names. A host would forget what they say, such as the revocation of a token.
+    #[error(
+        "the content of {count} of its records is missing, such as that of record {first}, but was not erased; {}",
+        if *can_be_accepted {
+            "restore the folder from a copy, or accept the loss with `manes restore --accept-head --rewritten`"
+        } else {
+            "restore the ledger from a copy"
+        }
+    )]
+    MissingBodies {
+        count: u64,
+        /// Index of one of these records.
+        first: u64,
+        /// True if [`RollbackPolicy::AllowRewritten`](crate::RollbackPolicy::AllowRewritten) opens the ledger.
+        can_be_accepted: bool,
     },
     /// A block is complete, but the verifier refuses it.
     #[error("{} was altered: the block at byte {offset} is not valid: {violation}", path.display())]
@@ -254,6 +283,19 @@ impl OpenError {
             path: path.to_owned(),
             source,
         }
+    }
+
+    /// The error for a ledger that lacks bodies, if it does.
+    pub(super) fn missing_bodies(absent: &AbsentBodies, can_be_accepted: bool) -> Option<Self> {
+        // Up to 0.6, a host left out the large intent of a read that a capability had started. A lost intent hides
+        // nothing, because it counts as any write of its function.
+        let mut missing = absent.all_missing().iter();
+        let first = missing.find(|body| body.kind != RecordKind::Intent)?;
+        Some(Self::MissingBodies {
+            count: absent.missing(),
+            first: first.record,
+            can_be_accepted,
+        })
     }
 
     /// The error for a checkpoint in `path` that the ledger does not extend.

@@ -74,9 +74,30 @@ impl LedgerFiles {
     }
 
     /// True if the folder contains a ledger that no process has written there.
-    pub(super) fn is_backup(&self) -> bool {
-        let names = self.disk.list(&self.folder).unwrap_or_default();
-        names.iter().any(|name| name == "segments") && names.iter().all(|name| name != "LOCK")
+    pub(super) fn is_backup(&self) -> io::Result<bool> {
+        let names = match self.disk.list(&self.folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+            names => names?,
+        };
+        Ok(names.iter().any(|name| name == "segments") && names.iter().all(|name| name != "LOCK"))
+    }
+
+    /// True if the folder's checkpoint names this ledger.
+    pub(super) fn holds(&self, ledger: &LedgerId) -> io::Result<bool> {
+        let note = match self.disk.read(&self.checkpoint()) {
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+                ) =>
+            {
+                return Ok(false);
+            }
+            note => note?,
+        };
+        let (named, _) =
+            checkpoint::parse(&String::from_utf8_lossy(&note)).map_err(io::Error::other)?;
+        Ok(named == *ledger)
     }
 
     /// The ledger that the folder's checkpoint names, and the number of blocks that the checkpoint

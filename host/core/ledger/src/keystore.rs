@@ -23,7 +23,9 @@ use manes_format::keys;
 use manes_format::verify::key_statement;
 use manes_system::disk::{Disk, DiskLock, OpenMode};
 use manes_system::disk::{ensure_dir, ensure_dirs, read_if_exists, replace};
+use std::ffi::OsString;
 use std::io;
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use thiserror::Error;
@@ -284,11 +286,17 @@ impl Keystore {
     }
 
     /// The folder in which this machine last wrote the ledger, if it is known.
-    #[must_use]
-    pub fn folder(&self, ledger: &LedgerId) -> Option<PathBuf> {
-        let text = self.text(&self.key_path(ledger, "lock")).ok()??;
-        Some(text.trim_end_matches('\n').into())
-            .filter(|path: &PathBuf| !path.as_os_str().is_empty())
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub fn folder(&self, ledger: &LedgerId) -> Result<Option<PathBuf>, KeystoreError> {
+        let path = self.key_path(ledger, "lock");
+        let line = read_if_exists(self.disk.as_ref(), &path).map_err(KeystoreError::io(&path))?;
+        let mut line = line.unwrap_or_default();
+        while line.pop_if(|last| *last == b'\n').is_some() {}
+        // A power cut can leave zeros in the place of the line.
+        let is_path = !line.is_empty() && !line.contains(&0);
+        Ok(is_path.then(|| OsString::from_vec(line).into()))
     }
 
     /// Stores the folder in which this machine writes the ledger, durably. Without this, a start
@@ -297,14 +305,12 @@ impl Keystore {
     /// # Errors
     /// The disk failed.
     pub fn store_folder(&self, ledger: &LedgerId, folder: &Path) -> Result<(), KeystoreError> {
-        let Some(text) = folder.to_str() else {
-            return Ok(());
-        };
+        let line = [folder.as_os_str().as_bytes(), b"\n"].concat();
         let path = self.key_path(ledger, "lock");
         let store = || {
             let file = self.disk.open(&path, OpenMode::Write)?;
-            file.write_at(0, format!("{text}\n").as_bytes())?;
-            file.truncate(text.len() as u64 + 1)?;
+            file.write_at(0, &line)?;
+            file.truncate(line.len() as u64)?;
             file.sync_data()
         };
         store().map_err(KeystoreError::io(&path))
@@ -348,9 +354,15 @@ impl Keystore {
         let ids = names
             .iter()
             .filter_map(|name| name.strip_suffix(".lock")?.parse::<LedgerId>().ok());
-        let mut found: Vec<LedgerId> = ids
-            .filter(|id| self.folder(id).is_some_and(|noted| noted == folder))
-            .collect();
+        let mut found = Vec::new();
+        for id in ids {
+            match self.folder(&id) {
+                // Another user has written that ledger, for example with sudo.
+                Err(KeystoreError::Io { source, .. })
+                    if source.kind() == io::ErrorKind::PermissionDenied => {}
+                noted => found.extend(noted?.filter(|noted| noted == folder).map(|_| id)),
+            }
+        }
         found.sort_unstable();
         Ok(found)
     }
@@ -366,7 +378,7 @@ impl Keystore {
         found: &LedgerId,
     ) -> Result<Option<LedgerId>, KeystoreError> {
         let folder = self.disk.canonicalize(folder);
-        if self.folder(found).is_some_and(|noted| noted == folder) {
+        if self.folder(found)?.is_some_and(|noted| noted == folder) {
             return Ok(None);
         }
         Ok(self.other_ledgers_in(&folder, found)?.first().copied())

@@ -15,12 +15,14 @@ use crate::keystore::Keystore;
 use crate::open_segment::{OpenSegment, SegmentError};
 use crate::options::{LedgerOptions, RollbackPolicy};
 use crate::pace::BlockPace;
+use crate::ranges::RecordRanges;
 use crate::scan::{LedgerEnd, LedgerScan};
 use crate::shared_log::{CommittedLog, SharedLog};
 use crate::snapshot;
 use crate::store::BlockStore;
 use crate::writer::LedgerWriter;
 use ed25519_dalek::SigningKey;
+use manes_format::absent::{Erasure, may_be_erased};
 use manes_format::block::Block;
 use manes_format::cbor::Item;
 use manes_format::checkpoint;
@@ -51,7 +53,7 @@ pub(super) fn open(
     options: &LedgerOptions,
 ) -> Result<LedgerWriter, OpenError> {
     let files = LedgerFiles::new(options.disk.clone(), folder);
-    let is_backup = files.is_backup();
+    let is_backup = files.is_backup().map_err(OpenError::io(folder))?;
     let opened =
         LedgerOpener::read(folder, home, system, options, false).and_then(|(opener, found)| {
             match found.scan.verifier.ledger() {
@@ -221,9 +223,6 @@ impl LedgerOpener {
         // Derived files belong to the folder that this machine writes. A copy, or a ledger that was
         // restored from one, is read from its first block.
         let here = files.disk.canonicalize(files.folder());
-        let is_ours = |id: &LedgerId| {
-            options.accept == RollbackPolicy::Refuse && keystore.folder(id).as_ref() == Some(&here)
-        };
         let id = match noted {
             // A copy gets no checkpoint until its host's key is enrolled.
             None if is_copy => match keystore.ledgers_in(&here)?[..] {
@@ -232,7 +231,9 @@ impl LedgerOpener {
             },
             noted => noted.map(|(id, _)| id),
         };
-        let known = id.filter(|id| options.stores_derived_files && is_ours(id));
+        let written = id.map(|id| keystore.folder(&id)).transpose()?.flatten();
+        let is_ours = options.accept == RollbackPolicy::Refuse && written == Some(here);
+        let known = id.filter(|_| options.stores_derived_files && is_ours);
         let derived = known.map(|id| DerivedFiles::new(files.disk.clone(), home, &id));
         let seen = known
             .and_then(|id| keystore.head(&id).ok()?)
@@ -357,7 +358,8 @@ impl LedgerOpener {
     ) -> Result<LedgerWriter, OpenError> {
         let keystore = self.keystore.clone();
         let mut lost = self.check(&id, &found)?;
-        if is_backup && lost.is_empty() {
+        let erasure = self.accept_missing_bodies(&found.scan.verifier)?;
+        if (is_backup || erasure.is_some()) && lost.is_empty() {
             // The ledger may have gone on after the backup, with heads that this machine has never seen.
             lost.push(String::new());
         }
@@ -386,6 +388,7 @@ impl LedgerOpener {
             .map_or(0, |(incarnation, _, _)| incarnation);
         let incarnation = self.keystore.next_incarnation(&id, seen)?;
         let mut writer = self.continue_writer(id, found, key, incarnation, only)?;
+        restored.extend(erasure.map(|erasure| writer.chain.erasure(&erasure, OPERATOR)));
         if !restored.is_empty() {
             if let Some(excerpts) = writer.derived_files().excerpts() {
                 excerpts.clear()?;
@@ -399,6 +402,27 @@ impl LedgerOpener {
         }
         forget(&keystore, &others)?;
         Ok(writer)
+    }
+
+    /// The erasure with which the operator accepts that bodies are missing. Without it, such a ledger is refused, so
+    /// that a host can take every absent body for an erased one.
+    fn accept_missing_bodies(
+        &self,
+        verifier: &ChainVerifier,
+    ) -> Result<Option<Erasure>, OpenError> {
+        let absent = verifier.absent_bodies();
+        let missing = absent.all_missing().iter();
+        let can_be_accepted = missing.clone().all(|body| may_be_erased(body.kind));
+        let Some(refusal) = OpenError::missing_bodies(absent, can_be_accepted) else {
+            return Ok(None);
+        };
+        if !can_be_accepted || self.accept != RollbackPolicy::AllowRewritten {
+            return Err(refusal);
+        }
+        let records: RecordRanges = missing.map(|body| body.record..body.record + 1).collect();
+        Ok(Some(Erasure {
+            records: records.as_slice().to_vec(),
+        }))
     }
 
     /// Continues the copy of a shared ledger that was found in the folder. It writes no record.
@@ -486,7 +510,7 @@ impl LedgerOpener {
     /// written: neither two at the same time, nor two in turns.
     fn lock(&self, id: &LedgerId) -> Result<Box<dyn DiskLock>, OpenError> {
         let here = self.files.disk.canonicalize(self.files.folder());
-        let noted = self.keystore.folder(id);
+        let noted = self.keystore.folder(id)?;
         let known = noted.as_ref() == Some(&here);
         let other = noted.filter(|_| !known);
         let folder = || self.files.folder().to_owned();
@@ -498,10 +522,11 @@ impl LedgerOpener {
         };
         if let Some(other) = other {
             let there = LedgerFiles::new(self.files.disk.clone(), &other);
-            if there
-                .checkpoint_head()
-                .is_some_and(|(ledger, _)| ledger == *id)
-            {
+            // The keys of a backup can name a folder that this user cannot enter, so the operator can overrule a doubt.
+            let is_there = there
+                .holds(id)
+                .unwrap_or(self.accept == RollbackPolicy::Refuse);
+            if is_there {
                 return Err(OpenError::Copy {
                     folder: folder(),
                     other,

@@ -13,6 +13,7 @@ pub enum RollbackPolicy {
     /// Accepts an older copy, which has fewer blocks than the checkpoint covers.
     AllowOlder,
     /// Also accepts another history: it has enough blocks, but they differ from the covered ones.
+    /// Missing bodies are recorded as erased.
     AllowRewritten,
 }
 

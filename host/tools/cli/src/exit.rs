@@ -77,6 +77,10 @@ pub(crate) fn ledger_failure(folder: &Path, error: OpenError) -> anyhow::Error {
             CommandExit::Unverified,
             format!("cannot use the ledger in {}: {error}", folder.display()),
         ),
+        OpenError::MissingBodies { .. } => coded(
+            CommandExit::Missing,
+            format!("cannot use the ledger in {}: {error}", folder.display()),
+        ),
         OpenError::Replaced { .. } => coded(CommandExit::Replaced, error.to_string()),
         other => anyhow::Error::new(other)
             .context(format!("failed to open the ledger in {}", folder.display())),

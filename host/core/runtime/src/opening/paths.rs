@@ -62,7 +62,12 @@ pub fn check_not_shared(home: &Path, folder: &Path) -> Result<(), Misconfigured>
         )));
     }
     let keystore = Keystore::new(home, Arc::new(RealDisk));
-    let written = manes_ledger::ledger_in_checkpoint(&folder).and_then(|id| keystore.folder(&id));
+    let Some(id) = manes_ledger::ledger_in_checkpoint(&folder) else {
+        return Ok(());
+    };
+    let written = keystore
+        .folder(&id)
+        .map_err(|error| Misconfigured(error.to_string()))?;
     match written.filter(|written| written.starts_with(copies)) {
         Some(written) => Err(Misconfigured(format!(
             "the ledger in {} was copied to a server; use it with --ledger nats://HOST:PORT/{}",

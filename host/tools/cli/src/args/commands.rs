@@ -474,7 +474,7 @@ pub(crate) struct RestoreArgs {
     /// Discard the newest state that this machine remembers
     #[arg(long, required = true)]
     pub(crate) accept_head: bool,
-    /// Also accept a ledger that is as long as the remembered one, but has different blocks
+    /// Also accept a ledger that is as long as the remembered one but has different blocks, or one whose bodies are missing
     #[arg(long)]
     pub(crate) rewritten: bool,
 }

@@ -101,12 +101,13 @@ async fn copy_ledger(global: &Global, address: &str) -> anyhow::Result<(LedgerId
     if HostClient::find_here(global).await?.is_some() {
         return Err(usage("a host is running on this ledger; stop it first"));
     }
+    let is_restored = source.is_none() && is_backup(&paths::ledger(global))?;
     let copying = Progress::begin("copying the ledger to the server");
     let (id, records) = match source {
         Some(_) => restore(&target, &server)?,
         None => move_folder(global, &target, &server)?,
     };
-    if source.is_none() && is_backup(&paths::ledger(global)) {
+    if is_restored {
         record_restore(&target).await.context(
             "the ledger is on the server, but it is not marked as restored, so its open flows could repeat their writes; repeat this command before you start a host",
         )?;
@@ -166,7 +167,7 @@ fn move_folder(
     let id = context::reader(global)?.id();
     let (from, to) = (paths::ledger(global), paths::ledger(target));
     let keystore = Keystore::new(&paths::home()?, Arc::new(RealDisk));
-    let written = keystore.folder(&id);
+    let written = keystore.folder(&id)?;
     let is_used = |folder: &Path| written.is_some() && written == folder.canonicalize().ok();
     let has_moved = is_used(&to);
     // Keys from a backup name a folder of the lost machine.
