@@ -32,9 +32,11 @@ fn unfinished(event: &Event) -> Result<Vec<Turn>, Failure> {
 
 /// The turns that came with the event, except the `unfinished` ones. Instructions of the client are left out, because the prompt of
 /// a role stands in the manifest.
-fn sent_along(event: &Event, unfinished: &[Turn]) -> Vec<Turn> {
+fn sent_along(event: &Event, unfinished: &[Turn]) -> Result<Vec<Turn>, Failure> {
     let text = event.extension("maneshistory").unwrap_or("[]");
-    let mut messages: Vec<Message> = serde_json::from_str(text).unwrap_or_default();
+    let mut messages: Vec<Message> = serde_json::from_str(text).map_err(|_| {
+        reject("the attribute maneshistory must be a JSON list of messages whose `role` and `content` are texts")
+    })?;
     messages.retain(|message| {
         matches!(&*message.role, "user" | "assistant") && !message.content.trim().is_empty()
     });
@@ -61,7 +63,7 @@ fn sent_along(event: &Event, unfinished: &[Turn]) -> Vec<Turn> {
             None => turns.push(Turn::new("", &content)),
         }
     }
-    turns
+    Ok(turns)
 }
 
 /// The turns in the memory of a thread.
@@ -73,14 +75,20 @@ struct Stored {
 
 impl Stored {
     /// `None` outside of a thread.
-    fn of(event: &Event) -> Option<Self> {
-        event.thread()?;
-        let prefix = format!("thread/roles/{}/", context::config("name")?);
-        let entries = memory::scan(&prefix).ok()?.into_iter();
-        let entries = entries
-            .filter_map(|entry| Some((entry.key.clone(), entry.json().ok()?)))
-            .collect();
-        Some(Self { prefix, entries })
+    fn of(event: &Event) -> Result<Option<Self>, Failure> {
+        let Some(name) = event.thread().and_then(|_| context::config("name")) else {
+            return Ok(None);
+        };
+        let prefix = format!("thread/roles/{name}/");
+        let mut entries = Vec::new();
+        for entry in memory::scan(&prefix)? {
+            let turn = entry.json().map_err(|_| {
+                let key = &entry.key;
+                reject(format!("{key} is not a turn of the conversation; correct it or remove it with `manes memory`"))
+            })?;
+            entries.push((entry.key, turn));
+        }
+        Ok(Some(Self { prefix, entries }))
     }
 
     /// The numbers of the turns, from 1. The clock cannot tell the order, because it may stand still or go back.
@@ -145,12 +153,12 @@ impl History {
                 ..Self::default()
             });
         };
-        let stored = Stored::of(event);
+        let stored = Stored::of(event)?;
         let entries = stored.iter().flat_map(|stored| &stored.entries);
         let mut turns: Vec<Turn> = entries.map(|(_, turn)| turn.clone()).collect();
         let mut removed = 0;
         if turns.is_empty() {
-            turns = sent_along(event, &unfinished);
+            turns = sent_along(event, &unfinished)?;
             if in_steps {
                 removed = room::anchor(&turns, room);
                 turns.drain(..removed);

@@ -39,12 +39,20 @@ struct Host {
 
 impl Host {
     /// The data of an event. A plain text stays a text, unless it is a whole object or list.
-    fn data(&mut self, event: &Event) -> Value {
+    fn data(&mut self, event: &Event) -> Result<Value, String> {
         let text = match &event.data {
             Payload::Text(text) => text,
-            Payload::Binary(bytes) => return serde_json::from_slice(bytes).unwrap_or_default(),
+            Payload::Binary(bytes) if bytes.is_empty() => return Ok(Value::Null),
+            Payload::Binary(bytes) => {
+                return serde_json::from_slice(bytes)
+                    .or_else(|_| str::from_utf8(bytes).map(Value::from))
+                    .map_err(|_| {
+                        let topic = &event.topic;
+                        format!("the data of {topic} is binary, and a workflow can pass on only JSON and text; send the name of a file instead")
+                    });
+            }
         };
-        match serde_json::from_str(text) {
+        Ok(match serde_json::from_str(text) {
             Ok(value @ (Value::Object(_) | Value::Array(_))) => value,
             Ok(value) if !event.content_type.starts_with("text/") => value,
             Ok(_) => {
@@ -52,7 +60,7 @@ impl Host {
                 json!(text)
             }
             Err(_) => json!(text),
-        }
+        })
     }
 
     fn outcome(&mut self, task: &str, outcome: &tasks::Outcome) -> Outcome {
@@ -66,11 +74,15 @@ impl Host {
             .and_then(|json| serde_json::from_str(json).ok());
         self.changes
             .extend(changes.map(|changes| (task.to_owned(), changes)));
+        let data = match self.data(event) {
+            Ok(data) => data,
+            Err(why) => return Outcome::Failed(why),
+        };
         match self.questions.contains(task) {
-            true => serde_json::from_value::<Result<Value, String>>(self.data(event))
+            true => serde_json::from_value::<Result<Value, String>>(data)
                 .unwrap_or_else(|error| Err(error.to_string()))
                 .map_or_else(Outcome::Failed, Outcome::Done),
-            false => Outcome::Done(self.data(event)),
+            false => Outcome::Done(data),
         }
     }
 
@@ -296,7 +308,8 @@ impl Agent for WorkflowAgent {
             }
             return emit(decision, &host.call(&people, &input));
         }
-        let answer = run(&workflow, host.data(&event), &mut host).map_err(reject)?;
+        let data = host.data(&event).map_err(reject)?;
+        let answer = run(&workflow, data, &mut host).map_err(reject)?;
         let topic = format!("{}.done", event.topic);
         let done = match answer {
             Value::String(text) => Draft::text(topic, text),

@@ -107,7 +107,7 @@ impl ModelFactory {
         let mut settings = Vec::new();
         for (name, section) in sections {
             // The version covers everything that can change an answer, except the credential.
-            let section_json = serde_json::to_string(&section).unwrap_or_default();
+            let section_json = manes_format::json::text(&section);
             let credential = match credentials(manifest, &section) {
                 Err(_)
                     if needed
@@ -205,7 +205,7 @@ impl ModelFactory {
             (Some(model), _) => {
                 tracing::info!("using the model {} at {}", model.name, model.url);
                 if let Some(file) = &self.local {
-                    let bytes = serde_json::to_vec(model).unwrap_or_default();
+                    let bytes = manes_format::json::text(model);
                     if let Err(error) = std::fs::write(file, bytes) {
                         tracing::warn!("failed to write {}: {error}", file.display());
                     }

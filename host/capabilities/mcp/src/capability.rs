@@ -59,7 +59,17 @@ impl ToolSource for McpTools {
     async fn call(&self, mut call: ToolCall<'_>, (): &()) -> ToolAnswer {
         let Connections { shared, held, .. } = &*self.connections;
         let (server, section) = (&shared.address.name, &shared.address.section);
-        let mut dialog = Box::new(Dialog::new(&call, section, held, &self.approvers));
+        let arguments = match serde_json::from_str(call.arguments) {
+            Ok(arguments) => arguments,
+            Err(error) => return Err(ToolError::Invalid(error.to_string())).into(),
+        };
+        let mut dialog = Box::new(Dialog::new(
+            &call,
+            arguments,
+            section,
+            held,
+            &self.approvers,
+        ));
         let (connector, called) = match Box::pin(self.call_as_user(&mut call, &mut dialog)).await {
             Ok(made) => made,
             Err(lack) if dialog.has_run => {

@@ -93,12 +93,13 @@ pub(crate) struct Dialog<'a> {
 impl<'a> Dialog<'a> {
     pub(crate) fn new(
         call: &ToolCall<'_>,
+        arguments: serde_json::Map<String, Json>,
         section: &McpSection,
         held: &'a HeldCalls,
         approvers: &'a Approvers,
     ) -> Self {
         let mut params = CallToolRequestParams::new(call.tool.to_owned());
-        params.arguments = serde_json::from_str(call.arguments).unwrap_or_default();
+        params.arguments = Some(arguments);
         let mut meta = MetaObject::new();
         meta.insert(KEY.to_owned(), json!(call.key));
         params.meta = Some(RequestMetaObject(meta));

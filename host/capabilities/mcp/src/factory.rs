@@ -84,12 +84,12 @@ impl McpFactory {
                 tools
             }
         };
-        let mut identity = serde_json::to_vec(&(section, &*accepted)).unwrap_or_default();
+        let mut identity = manes_format::json::text(&(section, &*accepted)).into_bytes();
         identity.extend(connections.credentials.version().bytes());
         let mut approvers = manifest.people.clone();
         approvers.retain(|group, _| section.asked_group() == Some(group));
         if !approvers.is_empty() {
-            identity.extend(serde_json::to_vec(&approvers).unwrap_or_default());
+            identity.extend(manes_format::json::text(&approvers).bytes());
         }
         let tools = McpTools {
             approvers,

@@ -107,7 +107,7 @@ impl ToolResult {
                 }
                 _ => self.leave_out("(a resource is left out)".to_owned(), None),
             },
-            other => serde_json::to_string(&other).unwrap_or_default(),
+            other => manes_format::json::text(&other),
         }
     }
 

@@ -195,12 +195,16 @@ impl ToolSource for Api {
             )))
             .into();
         };
+        let arguments = match serde_json::from_str(call.arguments) {
+            Ok(arguments) => arguments,
+            Err(error) => return Err(ToolError::Invalid(error.to_string())).into(),
+        };
         // An outcome has the answer twice, as text and as data.
         let bytes_max = ((call.guest.journal.subject().call_kib << 10) / 3).min(ANSWER_BYTES_MAX);
         let kind = call.guest.environment.config.get(SECTION_SETTING);
         let called = self.client.call(Call {
             operation,
-            arguments: serde_json::from_str(call.arguments).unwrap_or_default(),
+            arguments,
             key: call.is_write.then_some(call.key),
             user: call.user(),
             is_for_model: kind.is_some_and(|kind| kind == "role")

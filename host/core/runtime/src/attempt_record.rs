@@ -246,7 +246,7 @@ pub(crate) fn writes_before_requeue(
     let mut made = Vec::new();
     for generation in 0..generations {
         let earlier = ActivationId::new(&records.id(), agent, &event, generation);
-        made.extend(writes::of(&records_of(records, flow, earlier)?).unwrap_or_default());
+        made.extend(writes::of_or_possible(&records_of(records, flow, earlier)?));
     }
     Ok(made)
 }

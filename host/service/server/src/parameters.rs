@@ -1,6 +1,7 @@
 //! The parameters of requests in the protocols of other parties, whose clients spell lists and flags in several ways.
 //!
-//! These clients change independently of the host, so an option with an unknown value counts as absent.
+//! These clients change independently of the host, so an option with an unknown value counts as absent, unless it decides
+//! what the request changes.
 
 use crate::error::RouteError;
 use axum::extract::FromRequestParts;
@@ -60,6 +61,19 @@ pub(crate) fn usable<T>(name: &str, read: Option<T>) -> Option<T> {
 /// The value of an option, if it is among the known ones.
 pub(crate) fn one_of<'a>(name: &str, given: Option<&'a str>, known: &[&str]) -> Option<&'a str> {
     usable(name, Some(given?).filter(|given| known.contains(given)))
+}
+
+/// Like [`one_of`], for an option that decides what a request changes.
+pub(crate) fn exactly_one_of<'a>(
+    name: &str,
+    given: Option<&'a str>,
+    known: &[&str],
+) -> Result<Option<&'a str>, RouteError> {
+    if given.is_some_and(|given| !known.contains(&given)) {
+        let why = format!("`{name}` must be {}", known.join(" or "));
+        return Err(RouteError::new(ErrorCode::Malformed, why));
+    }
+    Ok(given)
 }
 
 /// Reads an option in a body, whatever its type is.

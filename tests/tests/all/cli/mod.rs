@@ -42,5 +42,6 @@ pub(crate) mod system;
 mod tampered;
 mod terminal;
 mod time_limit;
+mod unreadable;
 mod up;
 mod watch;

@@ -222,7 +222,7 @@ fn unsupported_options_and_large_metadata_fail_no_request() {
         "both --chat --topics clerk,clerks --users ada",
     );
     let mut large = request("one");
-    (large["metadata"]["page"], large["if_not_exists"]) = (json!("x".repeat(300_000)), json!(true));
+    large["metadata"]["page"] = json!("x".repeat(300_000));
     let run = finish(app, &large);
     for query in ["limit=-1&offset=null", "limit=1e%2B21"] {
         counts(
@@ -234,11 +234,6 @@ fn unsupported_options_and_large_metadata_fail_no_request() {
         "{run}/stream?stream_mode=debug&cancel_on_disconnect=None"
     ));
     assert!(joined.text().contains("Answer 0."));
-    assert_eq!(
-        app.post(&format!("{run}/cancel?action=stop"), &json!({}))
-            .status,
-        204
-    );
     let odd = json!({ "sort_by": "rank", "sort_order": "", "select": "all", "extract": [], "name": null });
     let found = app.post(&format!("{THREADS}/search"), &odd).json(200);
     assert_eq!(column(&found, "/thread_id"), ["t"]);
@@ -250,6 +245,24 @@ fn unsupported_options_and_large_metadata_fail_no_request() {
         let found = app.post("/v1/langgraph/assistants/search", &body).json(200);
         assert_eq!(column(&found, "/name"), names);
     }
+}
+
+#[test]
+fn an_unknown_value_is_refused_if_it_decides_what_changes() {
+    let shop = Shop::new("", "");
+    let app = &client(
+        &shop.desk,
+        &shop.up,
+        "page --chat --topics clerk --users ada",
+    );
+    let mut misspelt = request("one");
+    misspelt["if_not_exists"] = json!("rejct");
+    let refused = app.post(RUNS, &misspelt).json(400).to_string();
+    assert!(refused.contains("create or reject"), "{refused}");
+    let run = finish(app, &request("one"));
+    let refused = app.post(&format!("{run}/cancel?action=rolback"), &json!({}));
+    let refused = refused.json(400).to_string();
+    assert!(refused.contains("interrupt or rollback"), "{refused}");
 }
 
 #[test]

@@ -4,7 +4,9 @@ use super::Service;
 use crate::dialect::Format;
 use manes_cloud::{BedrockSettings, Identity, Machine, bedrock_settings};
 use manes_manifest::{CloudAuth, ModelSection, SecretValue, dotenv};
+use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::OnceLock;
 
 /// The server of a section, and who calls it.
 #[derive(Debug)]
@@ -23,6 +25,14 @@ impl Service {
         folder: &Path,
         http: &reqwest::Client,
     ) -> Result<Destination, String> {
+        // Without its variables, the prompts would go to the default account or region.
+        let has_cloud_address =
+            section.url.is_none() && (self.format == Format::Converse || self.is_vertex());
+        let written = match section.auth.is_some() || has_cloud_address {
+            true => dotenv::variables(&dotenv::file(folder))?,
+            false => BTreeMap::new(),
+        };
+        let garbled = OnceLock::new();
         let machine = || {
             let file = dotenv::file(folder);
             Machine::new(
@@ -40,8 +50,12 @@ impl Service {
             None => None,
         };
         let variable = |name: &str| {
-            let value = dotenv::credential(folder, name).ok();
-            value.filter(|value| !value.is_empty())
+            let value = dotenv::credential(folder, name).inspect_err(|why| {
+                if written.contains_key(name) {
+                    garbled.get_or_init(|| why.clone());
+                }
+            });
+            value.ok().filter(|value| !value.is_empty())
         };
         let warn =
             |text: String| tracing::warn!(target: "manes::manifest", "{}: {text}", section.uses);
@@ -138,7 +152,10 @@ impl Service {
         } else {
             self.address()
         };
-        Ok(Destination { address, identity })
+        match garbled.into_inner() {
+            Some(why) => Err(why),
+            None => Ok(Destination { address, identity }),
+        }
     }
 }
 

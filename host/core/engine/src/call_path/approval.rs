@@ -14,6 +14,7 @@ use crate::journal::CallRecord;
 use crate::journal::scope::CallScope;
 use crate::recorded::bodies::{AnswerBody, QuestionBody};
 use crate::recorded::prior_writes::GivenAnswer;
+use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::AnswerStatus;
 use manes_format::value::Value;
@@ -186,7 +187,11 @@ impl CallPath {
                 return Err(Refusal::Deny(AbortReason::Denied(why)));
             }
         }
-        let arguments = arguments.and_then(|text| serde_json::from_str(&text).ok());
+        let arguments = arguments.as_deref().map(serde_json::from_str).transpose();
+        let arguments = arguments.map_err(|error| {
+            let why = format!("the changed arguments of {facts} are invalid: {error}");
+            Refusal::Deny(AbortReason::Denied(why))
+        })?;
         let arguments = arguments.map(|changed| match facts {
             CallFacts::Tool { arguments, .. } => {
                 as_written(arguments, &self.shown(facts, arguments.clone()), changed)
@@ -315,6 +320,12 @@ impl CallPath {
             approvers,
             input,
         };
+        if Item::decode(&question.encode()).is_err() {
+            let why = format!(
+                "{facts} needs an answer of people, but its arguments are nested too deeply to be shown"
+            );
+            return Refusal::Deny(AbortReason::Denied(why));
+        }
         match self.journal().question(call, &question).await {
             Ok(()) => Refusal::End(AbortReason::Parked),
             Err(failed) => Refusal::End(failed),

@@ -599,9 +599,11 @@ impl Journal {
     /// # Errors
     /// Fails if the attempt exceeds its recording limit.
     pub fn intent(&self, call: &CallRecord<'_>) -> Result<Digest, AbortReason> {
-        // The ledger has all data that goes to the network.
+        // The ledger has all data that goes to the network. The format lets it omit only the intent of a write.
         let keep = |call: &CallRecord<'_>, body: &[u8]| {
-            call.function.unversioned() == REQUESTS || is_kept(call, body)
+            call.function.unversioned() == REQUESTS
+                || call.effect != Effect::Write
+                || is_kept(call, body)
         };
         let leaf = self.announce(call, keep)?;
         if call.effect == Effect::Write {

@@ -41,6 +41,25 @@ pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
         .collect())
 }
 
+/// Like [`of`]. If a body cannot be read, the envelopes still tell which calls may have written.
+#[must_use]
+pub fn of_or_possible(records: &[Entry]) -> Vec<Write> {
+    of(records).unwrap_or_else(|_| {
+        let calls = records.iter().map(|entry| &entry.envelope);
+        calls
+            .filter(|call| {
+                call.kind() == RecordKind::Intent && call.parent.is_none() && call.is_write()
+            })
+            .map(|intent| Write {
+                target: intent.function.clone().unwrap_or_default(),
+                arguments: String::new(),
+                result: None,
+                is_certain: false,
+            })
+            .collect()
+    })
+}
+
 /// The write whose intent has this leaf hash.
 #[must_use]
 pub fn of_intent(records: &[Entry], leaf: Digest) -> Option<Write> {

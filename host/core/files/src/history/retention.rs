@@ -13,16 +13,33 @@ fn each_step(
     records: &impl Records,
     mut visit: impl FnMut(&Entry, Step),
 ) -> Result<(), LedgerError> {
+    let mut failure = None;
     records.each_at(
         &records.positions(&RecordQuery::Tagged(Tag::Steps))?,
         |entry| {
-            if is(&entry, WorkspacePart::Step)
-                && let Ok(step) = Step::of(&entry)
-            {
-                visit(&entry, step);
+            if is(&entry, WorkspacePart::Step) {
+                match unless_erased(entry.index, Step::of(&entry)) {
+                    Ok(Some(step)) => visit(&entry, step),
+                    Ok(None) => {}
+                    Err(error) => failure = Some(error),
+                }
             }
         },
-    )
+    )?;
+    failure.map_or(Ok(()), Err)
+}
+
+/// An erased step needs nothing. What any other step needs must be known, or it would be erased for good.
+fn unless_erased<T>(index: u64, read: Result<T, WorkspaceError>) -> Result<Option<T>, LedgerError> {
+    match read {
+        Ok(read) => Ok(Some(read)),
+        Err(WorkspaceError::Erased) => Ok(None),
+        Err(WorkspaceError::Ledger(error)) => Err(error),
+        Err(error) => Err(LedgerError::Unreadable {
+            index,
+            why: error.to_string(),
+        }),
+    }
 }
 
 /// The records of other flows with the current files of threads, and with the files from which a flow that `stays` has started.
@@ -57,10 +74,8 @@ pub fn needed(
     }
     let mut needed = BTreeSet::new();
     for position in wanted.intersection(&old) {
-        match State::records(records, *position) {
-            Err(WorkspaceError::Ledger(error)) => return Err(error),
-            found => needed.extend(found.unwrap_or_default()),
-        }
+        let found = unless_erased(*position, State::records(records, *position))?;
+        needed.extend(found.into_iter().flatten());
     }
     Ok(needed)
 }

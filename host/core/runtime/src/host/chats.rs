@@ -304,7 +304,7 @@ impl Host {
             .await?
             .attempts
         {
-            let calls = writes::of(&attempt.calls).unwrap_or_default();
+            let calls = writes::of_or_possible(&attempt.calls);
             if calls.iter().any(|write| {
                 !write.is_certain && write.result.is_none() && write.target != writes::TASK
             }) {

@@ -214,7 +214,7 @@ fn details(
         // The bodies of an open letter are erased only together with the letter.
         let own = records_of(records, letter.flow, letter.activation)?;
         let mut made = writes_before_requeue(records, &own)?;
-        made.extend(writes::of(&own).unwrap_or_default());
+        made.extend(writes::of_or_possible(&own));
         letter
             .writes
             .extend(made.into_iter().map(|write| WriteView {

@@ -279,7 +279,7 @@ impl Completion {
                 status,
             },
         };
-        serde_json::to_string(&object).unwrap_or_default()
+        manes_format::json::text(&object)
     }
 
     fn whole(&self, text: &str, status: &str, end: Option<&RunEnd>) -> String {

@@ -50,7 +50,6 @@ pub(crate) struct GraphRunRequest {
     /// What happens to open runs of the thread: `enqueue`, `reject` or `interrupt`.
     pub(super) multitask_strategy: Option<String>,
     /// With `reject`, the thread must exist. The default is `create`.
-    #[serde(deserialize_with = "crate::parameters::option")]
     pub(super) if_not_exists: Option<String>,
     /// An object that the run and its checkpoints return.
     metadata: Value,

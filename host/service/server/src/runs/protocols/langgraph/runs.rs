@@ -8,7 +8,7 @@ use super::threads::{self, read};
 use crate::error::RouteError;
 use crate::handlers::stream::PULSE;
 use crate::json::Json;
-use crate::parameters::{Parameters, flag, names, one_of};
+use crate::parameters::{Parameters, exactly_one_of, flag, names};
 use crate::principal::Principal;
 use crate::runs::follow::{Part, Run};
 use crate::runs::transcript::Exchange;
@@ -64,11 +64,11 @@ async fn start(
     mut headers: HeaderMap,
     request: GraphRunRequest,
 ) -> Result<Run, RouteError> {
-    let if_missing = one_of(
+    let if_missing = exactly_one_of(
         "if_not_exists",
         request.if_not_exists.as_deref(),
         &["create", "reject"],
-    );
+    )?;
     let states = read(state, client, thread, true).await?;
     if if_missing == Some("reject") && states.transcript.exchanges.is_empty() {
         threads::existing(state, client, thread).await?;
@@ -339,12 +339,12 @@ pub(crate) async fn cancel(
     Path((thread, run)): Path<(String, String)>,
     Parameters(query): Parameters<GraphCancelQuery>,
 ) -> Result<StatusCode, RouteError> {
-    if one_of(
+    let action = exactly_one_of(
         "action",
         query.action.as_deref(),
         &["interrupt", "rollback"],
-    ) == Some("rollback")
-    {
+    );
+    if matches!(action, Ok(Some("rollback"))) {
         let states = read(&state, &client, &thread, false).await?;
         let turn = states.transcript.of_flow(&run)?.turn.clone();
         runs::check_own(&state, &client, turn.event.flow).await?;
@@ -357,5 +357,6 @@ pub(crate) async fn cancel(
         runs::cancel(&state, &client, run.flow()).await?;
         run.finish().await?;
     }
-    Ok(StatusCode::NO_CONTENT)
+    // Every action stops the run, so an unknown one is refused only now.
+    action.map(|_| StatusCode::NO_CONTENT)
 }
