@@ -109,9 +109,12 @@ async def change_agents(leader: Host) -> None:
     """Adds a program and a role."""
     file = leader.folder / "manes.toml"
     (leader.folder / "teller.js").write_text(TELLER)
-    file.write_text(file.read_text() + NEW_AGENTS)
+    before = file.read_text()
+    file.write_text(before + NEW_AGENTS)
     await build(leader.folder, leader.program)
     await leader.manes("apply")
+    # The hosts have no compilers for their next start, and keep the recorded agents when they take over.
+    file.write_text(before)
 
 
 async def expect_no_changes(leader: Host) -> None:
