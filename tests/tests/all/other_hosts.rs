@@ -91,22 +91,10 @@ fn a_lacking_capability_is_named_in_the_run_the_flow_and_the_doctor() {
          [capability.echo]\ncomponent = {echo:?}\nload = false\n\
          [agent.a]\ncomponent = {script:?}\nsubscribe = ['a']\ncapabilities = ['{absent}']"
     ));
-    let ran = manes(&desk, "run clerk hi --json").ok();
-    let flow = manes(
-        &desk,
-        &format!("flow {}", ran.json()["flow"].as_str().unwrap()),
-    )
-    .ok();
-    for text in [ran.stderr, flow.stdout] {
-        assert!(
-            text.contains("without the granted tool echo/text"),
-            "{text}"
-        );
-    }
     let found = manes(&desk, "doctor").ok().stdout;
     let waits = format!("a waits for {absent}");
     assert!(
-        found.contains("clerk runs without the tools of echo") && found.contains(&waits),
+        found.contains("clerk waits for the tools of echo") && found.contains(&waits),
         "{found}"
     );
 
@@ -116,8 +104,18 @@ fn a_lacking_capability_is_named_in_the_run_the_flow_and_the_doctor() {
     assert!(shown.stdout.contains(&waits), "{}", shown.stdout);
     let hanging = manes(&desk, "run a [] --timeout 3").exits(6);
     assert!(hanging.stderr.contains(&waits), "{}", hanging.stderr);
+
+    let asked = manes(&desk, "emit clerk hi").json();
+    let flow = || manes(&desk, &format!("flow {}", asked["flow"].as_str().unwrap()));
+    let lack = "lacks the tools of echo, because echo starts only with `manes load echo`";
+    manes(&desk, "run clerk hi --timeout 1").refuses(6, &[lack]);
+    assert!(manes(&desk, "agents").ok().stdout.contains(lack));
+    assert_eq!(flow().json()["activations"], json!([]));
     manes(&desk, "load echo").ok();
-    assert!(!manes(&desk, "run clerk hi").ok().stderr.contains("without"));
+    crate::cli::cmd::until("the answer", || {
+        (flow().json()["status"] == "done").then_some(())
+    });
+    assert!(manes(&desk, "unload echo").run().stderr.contains("clerk"));
 }
 
 #[test]

@@ -7,6 +7,7 @@
 mod deployed;
 mod features;
 mod programs;
+mod void;
 mod waiting;
 
 use crate::cli::cmd::{Cmd, binary, until};

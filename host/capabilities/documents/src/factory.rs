@@ -76,9 +76,6 @@ impl DocumentsFactory {
         if let Some(warning) = warning(&index.refresh().await?) {
             tracing::warn!(target: "manes::manifest", "[documents.{name}]: {warning}");
         }
-        if let Some(model) = &section.model {
-            warn_of_budgets(manifest, name, model);
-        }
         let meaning = model.map(|model| Arc::new(Meaning::new(model)));
         let priced = meaning.clone();
         let tool = SearchTool {
@@ -95,24 +92,6 @@ impl DocumentsFactory {
                     .as_ref()
                     .map_or(CostRange::NOTHING, |meaning| meaning.cost(arguments))
             }))
-    }
-}
-
-/// A record counts for one name, which is that of the tool. A budget for the model would only seem to limit the search.
-fn warn_of_budgets(manifest: &Manifest, name: &str, model: &str) {
-    let tool = format!("{name}/{TOOL}");
-    let own = manifest.agent.values().flat_map(|agent| &agent.budget);
-    let budgets = own
-        .chain(&manifest.budget)
-        .filter(|budget| budget.is_for_models());
-    let is_limited = |name| {
-        budgets
-            .clone()
-            .filter_map(|budget| budget.target())
-            .any(|target| matches_text(target, name))
-    };
-    if is_limited(model) && !is_limited(&tool) {
-        tracing::warn!(target: "manes::manifest", "[documents.{name}]: a budget of {model} does not limit its embeddings; add a budget of {tool}");
     }
 }
 

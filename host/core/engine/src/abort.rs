@@ -43,6 +43,9 @@ pub enum AbortReason {
     /// A resource that all agents share is used up. The guest is not to blame.
     #[error("{0}")]
     Exhausted(String),
+    /// A server does not offer a granted tool now. The event waits as in an outage.
+    #[error("{0}")]
+    Lacking(String),
     /// An earlier attempt made this write, its outcome is unknown, and it may not be repeated.
     #[error("cannot repeat the call {function} {what}")]
     Unknown {
@@ -105,6 +108,7 @@ impl AbortReason {
             Self::Limit { .. } | Self::Budget(_) => EndStatus::Limit,
             Self::Guest(_) | Self::Diverged(_) => EndStatus::Trapped,
             Self::Provider { .. } | Self::Exhausted(_) => EndStatus::Fault,
+            Self::Lacking(_) => EndStatus::Retry,
             Self::Recorded { status, .. } => *status,
             Self::Unknown { .. } | Self::Departed { .. } => EndStatus::Unknown,
             Self::Ledger(_)

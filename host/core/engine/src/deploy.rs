@@ -24,7 +24,7 @@ use manes_format::value::Shape;
 use manes_ledger::Entry;
 use manes_policy::classifier::MEMORY;
 use manes_policy::function::unversioned;
-use manes_policy::grants::Grants;
+use manes_policy::grants::{Edition, Grants};
 use manes_policy::host_package::HostPackage;
 use manes_policy::topic::Pattern;
 use serde::{Deserialize, Serialize};
@@ -76,6 +76,15 @@ pub enum AgentHosts {
     All,
 }
 
+/// Why the events of a deployed agent wait. Each leader finds this out by itself, so no record contains it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hold {
+    /// The cause with its cure.
+    pub why: String,
+    /// True if the events that the agent has begun to handle go on.
+    pub lets_finish: bool,
+}
+
 /// A deployed agent.
 #[derive(Debug, Clone)]
 pub struct Deployment {
@@ -114,6 +123,7 @@ pub struct Deployment {
     /// The fuel for the top level of its program, if the record says that it is [prepared](DeploymentBody::prepares). It stays the
     /// same when a replay lowers `limits`.
     pub preparation_fuel: Option<u64>,
+    pub hold: Option<Hold>,
     /// Leaf hash of the deployment record.
     pub leaf: Digest,
 }
@@ -221,6 +231,7 @@ impl Deployment {
             providers,
             capabilities: Capabilities::new(),
             native: None,
+            hold: None,
             attempts: body.attempts,
             retry_for_s: body.retry_for_s,
             hosts: body.hosts,
@@ -315,6 +326,11 @@ pub struct DeploymentBody {
 /// A record has this field of the grants beside them, because version 0.5.0 drops an agent whose grants contain an unknown key.
 const DECLARED: &str = "declared";
 
+/// The field of an agent's record with the number of its [`Edition`]. A capability's rules have the edition of the agent that calls it,
+/// because a new record of a capability would keep open attempts from continuing after an upgrade.
+const EDITION: &str = "edition";
+const CURRENT_EDITION: u64 = 1;
+
 /// Records of old hosts do not have this field. These hosts made one attempt for each event.
 const fn attempts_default() -> u64 {
     1
@@ -346,6 +362,9 @@ impl DeploymentBody {
             let grants = fields.get_mut("grants").and_then(|all| all.as_object_mut());
             let declared = grants.and_then(|grants| grants.remove_entry(DECLARED));
             fields.extend(declared);
+            if self.role == AGENT && self.grants.edition == Edition::Current {
+                fields.insert(EDITION.to_owned(), CURRENT_EDITION.into());
+            }
         }
         Item::from_json(&body).to_bytes()
     }
@@ -355,7 +374,14 @@ impl DeploymentBody {
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut fields = Item::decode(bytes).ok()?.to_json();
         let declared = fields.as_object_mut()?.remove(DECLARED);
+        let edition = match fields.get(EDITION) {
+            None => Edition::Before0_7,
+            Some(number) => (*number == CURRENT_EDITION).then_some(Edition::Current)?,
+        };
         let mut body: Self = serde_json::from_value(fields).ok()?;
+        if body.role == AGENT {
+            body.grants = body.grants.in_edition(edition);
+        }
         if let Some(declared) = declared {
             body.grants.declared = serde_json::from_value(declared).ok()?;
         }

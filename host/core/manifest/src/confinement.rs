@@ -110,6 +110,9 @@ impl Manifest {
     /// The folders that are granted to an agent, a capability or a program, with absolute paths.
     #[must_use]
     pub fn directories_of(&self, name: &str) -> Vec<DirectoryGrant> {
+        if self.lacked_folders.contains_key(name) {
+            return Vec::new();
+        }
         let Some(folders) = self.folders_of_program(name) else {
             return self.grants(name).unwrap_or_default().directories;
         };

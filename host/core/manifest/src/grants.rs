@@ -2,7 +2,7 @@
 
 use crate::{AgentSection, CapabilitySection, Manifest};
 use manes_policy::budget::Budgets;
-use manes_policy::grants::{Approvers, Catalog, Declared, DirectoryGrant, Grants, PEOPLE};
+use manes_policy::grants::{Approvers, Catalog, DirectoryGrant, Grants, PEOPLE};
 use std::path::Path;
 
 impl Manifest {
@@ -40,7 +40,7 @@ impl Manifest {
             },
             people: Approvers::new(),
             secrets: agent.secrets.clone(),
-            declared: Declared::default(),
+            ..Grants::default()
         };
         for line in &self.restrict {
             if grants.reach(line) && !grants.restrict.contains(line) {

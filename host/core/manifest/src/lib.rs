@@ -150,8 +150,9 @@ pub struct Manifest {
     )]
     #[schemars(with = "Option<String>", extend("default" = "30s", "examples" = ["off"]))]
     pub keep_alive: Option<std::time::Duration>,
-    /// Whether a [rule that cannot do what it says](rules.md#mistakes-that-manes-reports) makes the manifest invalid. Otherwise Manes only warns.
-    pub strict_rules: bool,
+    /// Has no effect, and can only be `true`. Manes always refuses a [rule that cannot do what it says](rules.md#mistakes-that-manes-reports).
+    #[schemars(extend("examples" = [true]))]
+    pub strict_rules: Option<bool>,
     /// Topics whose events are results. `manes run` prints them. They need no subscribers.
     #[schemars(extend("examples" = [["hello.greeted"]]))]
     pub results: Vec<Pattern>,
@@ -248,6 +249,12 @@ pub struct Manifest {
     /// The deployed project to which this manifest belongs. Its files and components replace those in `folder`.
     #[serde(skip)]
     pub stored: Option<Arc<Project>>,
+    /// True if its agents and capabilities come from the deployment records of a ledger.
+    #[serde(skip)]
+    pub is_recorded: bool,
+    /// The agents and capabilities whose granted folder this machine lacks after a takeover, each with that folder.
+    #[serde(skip)]
+    pub lacked_folders: BTreeMap<String, String>,
     /// The components that are in memory instead of a file.
     #[serde(skip)]
     pub given: GivenComponents,

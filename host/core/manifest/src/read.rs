@@ -1,4 +1,5 @@
-//! Makes a checked manifest from a file or a text.
+//! Makes a checked manifest from a file or a text. [`Manifest::check_rules`] is a step of its own, because a deployed version has to open
+//! even if a later Manes finds a line in it that cannot do what it says.
 
 use crate::{ComponentLock, Invalid, Manifest, place, remove_repeated, text_file};
 use std::path::{Path, PathBuf};
@@ -91,9 +92,8 @@ impl Manifest {
                 path: path.to_owned(),
                 source,
             })?;
-        let mut manifest = Self::parse(text, &folder)
-            .and_then(Self::with_checked_rules)
-            .map_err(|message| ManifestError::Invalid {
+        let mut manifest =
+            Self::parse(text, &folder).map_err(|message| ManifestError::Invalid {
                 path: path.to_owned(),
                 message,
             })?;

@@ -11,7 +11,7 @@ use manes_format::program::component_digest;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
-use manes_policy::grants::DirectoryGrant;
+use manes_policy::grants::{DirectoryGrant, Edition};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -41,6 +41,7 @@ impl Manifest {
         let mut manifest = Self {
             agent: BTreeMap::new(),
             capability: BTreeMap::new(),
+            is_recorded: true,
             ..self.clone()
         };
         let mut newest_first: Vec<_> = deployed.values().collect();
@@ -64,6 +65,7 @@ impl Manifest {
             *digests.entry(path.to_owned()).or_insert_with(read) == Some(*component)
         };
         for mut body in in_force {
+            body.grants = body.grants.in_edition(Edition::Current);
             self.use_own_folders(&mut body);
             let file = artifact(&body.component);
             let (name, component) = (body.name.clone(), body.component);
@@ -111,49 +113,29 @@ impl Manifest {
         }
         Ok(manifest)
     }
-}
 
-impl Manifest {
-    /// Removes the grants of folders that this machine lacks, for a host that takes over a deployed project.
-    pub fn drop_missing_folders(&mut self) {
-        let agents = self
-            .agent
-            .iter_mut()
-            .map(|(name, section)| (name, &mut section.directories));
-        let capabilities = self
-            .capability
-            .iter_mut()
-            .map(|(name, section)| (name, &mut section.directories));
-        for (name, grants) in agents.chain(capabilities) {
-            grants.retain(|grant| is_here(&self.folder, name, grant));
-        }
+    /// Notes the granted folders that this machine lacks, for a host that takes over. Their agents wait, and all others go on.
+    pub fn note_lacked_folders(&mut self) {
+        let agents = (self.agent.iter()).map(|(name, section)| (name, &section.directories));
+        let capabilities =
+            (self.capability.iter()).map(|(name, section)| (name, &section.directories));
+        let lacked = agents.chain(capabilities).filter_map(|(name, grants)| {
+            let mut folders = grants.iter().map(DirectoryGrant::host);
+            let lacked = folders.find(|folder| !self.folder.join(folder).exists())?;
+            Some((name.clone(), lacked.to_owned()))
+        });
+        self.lacked_folders = lacked.collect();
     }
 
-    /// Replaces the granted folders of the last leader by the ones of this machine. A folder that is
-    /// missing here is not granted, so that its agent cannot keep the whole host from starting.
+    /// Replaces the granted folders of the last leader by the ones of this machine.
     fn use_own_folders(&self, body: &mut DeploymentBody) {
         let own = self.grants(&body.name).unwrap_or_default().directories;
-        let name = &body.name;
-        body.grants.directories.retain_mut(|grant| {
+        for grant in &mut body.grants.directories {
             if let Some(own) = own.iter().find(|own| own.guest() == grant.guest()) {
                 grant.clone_from(own);
             }
-            is_here(&self.folder, name, grant)
-        });
+        }
     }
-}
-
-/// True if the granted folder exists. Otherwise it logs a warning.
-fn is_here(project: &Path, name: &str, grant: &DirectoryGrant) -> bool {
-    let exists = project.join(grant.host()).exists();
-    if !exists {
-        let (guest, host) = (grant.guest(), grant.host());
-        tracing::warn!(
-            "{name} runs without its folder {guest}, because {host} does not exist on this \
-                     machine; name another one in the manifest, and run `manes apply`"
-        );
-    }
-    exists
 }
 
 fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {

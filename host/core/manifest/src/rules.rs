@@ -1,10 +1,12 @@
 //! Reviews the rules of a manifest, and compares them with those of another one.
 
+use crate::void_limits::STRICT_RULES;
 use crate::{Manifest, SecretSection, place};
 use manes_engine::content::own;
+use manes_engine::providers::may_use_server;
 use manes_policy::budget::Budget;
 use manes_policy::grants::{
-    Access, Catalog, Grants, Policy, Problem, ProblemKind, Restriction, Rule,
+    Access, Catalog, Grants, HttpGrant, Policy, Problem, ProblemKind, RESTRICT, Restriction, Rule,
 };
 use manes_policy::toml::quoted;
 use std::fmt;
@@ -16,8 +18,37 @@ pub struct RuleProblem {
     kind: String,
     name: String,
     problem: Problem,
-    /// True if no host accepts the manifest.
-    pub is_fatal: bool,
+}
+
+impl RuleProblem {
+    /// True if no host accepts a new manifest with this line.
+    #[must_use]
+    pub fn is_fatal(&self) -> bool {
+        self.problem.kind != ProblemKind::Doubtful
+    }
+
+    /// Whether the line may fail to limit this agent.
+    #[must_use]
+    pub fn concerns(&self, manifest: &Manifest, agent: &str) -> bool {
+        let Some(section) = manifest.agent.get(agent) else {
+            return false;
+        };
+        let uses = |server: &str| may_use_server(&section.tools, server);
+        let Problem { key, rule, .. } = &self.problem;
+        match (&*self.kind, *key) {
+            ("schedule", _) | (_, STRICT_RULES) => false,
+            ("model", _) => section.models.iter().any(|own| own.matches(&self.name)),
+            ("" | "flow", RESTRICT) if let Ok(line) = rule.parse::<Restriction>() => {
+                let server = line.tool().and_then(|tool| tool.split('/').next());
+                !section.capabilities.is_empty()
+                    || !section.http.is_empty()
+                    || server.map_or(!section.tools.is_empty(), uses)
+            }
+            ("" | "flow", _) => true,
+            _ if manifest.agent.contains_key(&self.name) => self.name == agent,
+            _ => uses(&self.name) || !section.capabilities.is_empty(),
+        }
+    }
 }
 
 impl fmt::Display for RuleProblem {
@@ -39,10 +70,19 @@ impl Manifest {
     #[must_use]
     pub fn rule_problems(&self, catalog: &Catalog) -> Vec<RuleProblem> {
         let own = self.all_grants().map(|(name, mut grants)| {
+            let mut routes =
+                grants.second_routes(&self.restrict, catalog, |server| self.address_of(server));
             if let Some(agent) = self.agent.get(name) {
                 grants.restrict.clone_from(&agent.restrict);
             }
-            (self.kind_of(name), name, grants.problems(catalog))
+            let mut problems = grants.problems(catalog);
+            routes.retain(|route| {
+                problems
+                    .iter()
+                    .all(|known| known.rule != route.rule || known.kind == ProblemKind::Doubtful)
+            });
+            problems.extend(routes);
+            (self.kind_of(name), name, problems)
         });
         let lists = self.flow.iter();
         let lists = lists.map(|(topic, rules)| ("flow", topic.as_str(), &rules.restrict));
@@ -77,11 +117,6 @@ impl Manifest {
                 problems.into_iter().map(|problem| RuleProblem {
                     kind: kind.to_owned(),
                     name: name.to_owned(),
-                    is_fatal: match problem.kind {
-                        ProblemKind::Misspelt => true,
-                        ProblemKind::Void | ProblemKind::Misleading => self.strict_rules,
-                        ProblemKind::Doubtful => false,
-                    },
                     problem,
                 })
             });
@@ -90,7 +125,6 @@ impl Manifest {
             problems.into_iter().map(|problem| RuleProblem {
                 kind: "workflow".to_owned(),
                 name: name.clone(),
-                is_fatal: self.strict_rules && problem.kind == ProblemKind::Void,
                 problem,
             })
         });
@@ -100,7 +134,7 @@ impl Manifest {
     /// # Errors
     /// The fatal ones of these problems, below the line of the first.
     pub fn refuse_fatal(&self, problems: &[RuleProblem]) -> Result<(), String> {
-        let fatal = problems.iter().filter(|problem| problem.is_fatal);
+        let fatal = problems.iter().filter(|problem| problem.is_fatal());
         let texts: Vec<String> = fatal.clone().map(ToString::to_string).collect();
         fatal.into_iter().next().map_or(Ok(()), |first| {
             let mut path = vec![&*first.kind, &first.name, first.problem.key];
@@ -119,10 +153,13 @@ impl Manifest {
         Ok(problems.iter().map(ToString::to_string).collect())
     }
 
-    /// Only files are checked in this way. A stored version has to open even if a later Manes finds more problems.
-    pub(super) fn with_checked_rules(self) -> Result<Self, String> {
-        self.check_rules(&Catalog::new())?;
-        Ok(self)
+    /// The requests that reach a server of tools.
+    fn address_of(&self, server: &str) -> Option<HttpGrant> {
+        let of_api = self.openapi.get(server).map(|api| &api.url);
+        let url = of_api.or_else(|| self.mcp.get(server)?.url.as_ref())?;
+        let url = url.split(['?', '#']).next()?.trim_end_matches('/');
+        // No grant can reach an address that it cannot name.
+        format!("* {url}/").parse().ok()
     }
 
     /// Whether a rule says more about a server than `SERVER/*`, so that its names have to be checked.
@@ -153,6 +190,10 @@ impl Manifest {
             .chain(restricted)
             .chain(self.budgets().filter_map(|(_, budget)| budget.target()))
             .any(|name| name.split('/').next() == Some(server))
+            || (self.capability.contains_key(server)
+                && self.agent.values().any(|agent| {
+                    !agent.capabilities.is_empty() && may_use_server(&agent.tools, server)
+                }))
     }
 
     /// What the agent or capability `name` may do.

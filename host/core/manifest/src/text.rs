@@ -116,6 +116,7 @@ pub fn lines(grants: &Grants) -> String {
         flows: _,
         people: _,
         declared: _,
+        edition: _,
         secrets,
     } = grants;
     let first = list("publish", publish) + &list("http", http) + &list("directories", directories);

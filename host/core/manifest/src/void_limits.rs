@@ -14,6 +14,8 @@ use manes_policy::topic::Pattern;
 use manes_policy::wildcard::{matches_text, overlap};
 use serde_json::Value as Json;
 
+pub(crate) const STRICT_RULES: &str = "strict_rules";
+
 /// The kind and the name of a section, with its problems. Both are empty at the top of the manifest.
 pub(crate) type Placed<'a> = (&'a str, &'a str, Vec<Problem>);
 
@@ -82,6 +84,20 @@ impl Manifest {
             let correction = "name a model, or a tool as SERVER/TOOL".to_owned();
             return void(fault, correction);
         }
+        if let Some(search) = self.uncounted_search(agent, budget) {
+            let mut granted = self.agent.values().flat_map(|section| &section.models);
+            let kind = match granted.any(|rule| overlap(rule.name(), target)) {
+                true => ProblemKind::Doubtful,
+                false => ProblemKind::Void,
+            };
+            let fault = format!("does not limit the embeddings of {search}");
+            return Some(problem(
+                kind,
+                line,
+                fault,
+                format!("write a budget of {search}"),
+            ));
+        }
         sum_problem(budget, catalog).or_else(|| {
             (!self.may_spend(agent, budget)).then(|| {
                 problem(
@@ -99,6 +115,28 @@ impl Manifest {
                 )
             })
         })
+    }
+
+    /// A search that uses the model of a budget. A call counts for one name, which is that of its tool.
+    fn uncounted_search(&self, agent: &str, budget: &Budget) -> Option<String> {
+        let target = budget.target().filter(|_| budget.is_for_models())?;
+        let own = self
+            .agent
+            .get(agent)
+            .into_iter()
+            .flat_map(|section| &section.budget);
+        let limited = Vec::from_iter(
+            own.chain(&self.budget)
+                .filter(|other| other.is_for_models())
+                .filter_map(Budget::target),
+        );
+        let uses_it = |model: &String| {
+            matches_text(target, model) && self.memory.model.as_ref() != Some(model)
+        };
+        let sections = self.documents.iter();
+        let sections = sections.filter(|(_, section)| section.model.as_ref().is_some_and(uses_it));
+        let mut searches = sections.map(|(name, _)| format!("{name}/search"));
+        searches.find(|search| !limited.iter().any(|other| matches_text(other, search)))
     }
 
     /// False if no section can offer this model or tool.
@@ -135,6 +173,17 @@ impl Manifest {
             let agents = self.agent.values().map(|agent| self.agent_grants(agent));
             found.push(("flow", topic.as_str(), rules.ungranted(agents, catalog)));
         }
+        if self.strict_rules == Some(false) {
+            let (line, fault) = (
+                (STRICT_RULES, "strict_rules = false"),
+                "cannot switch the checks off",
+            );
+            found.push((
+                "",
+                "",
+                vec![problem(ProblemKind::Void, line, fault, "remove it")],
+            ));
+        }
         for (name, schedule) in &self.schedule {
             if schedule.next(0).is_none() {
                 let (line, fault) = (("at", &schedule.at), "names a time that never comes");
@@ -161,8 +210,12 @@ impl Manifest {
                     let correction = format!(
                         "repeat the conditions in a line for {result}, or name only the other topics"
                     );
-                    let problem =
-                        problem(ProblemKind::Doubtful, ("publish", wider), fault, correction);
+                    let problem = problem(
+                        ProblemKind::Misleading,
+                        ("publish", wider),
+                        fault,
+                        correction,
+                    );
                     found.push(("agent", name.as_str(), vec![problem]));
                 }
             }

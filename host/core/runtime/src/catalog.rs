@@ -9,7 +9,7 @@ use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::value::{Shape, Value};
 use manes_ledger::EmbeddedLedger;
 use manes_policy::function::{plain_name, unversioned};
-use manes_policy::grants::{Catalog, DirectoryAccess, EffectClaims, Functions, Grants};
+use manes_policy::grants::{Catalog, DirectoryAccess, EffectClaims, Functions, Grants, PROVIDER};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,13 +82,18 @@ pub(crate) fn schemas(tools: &[Value]) -> Functions {
     tools.iter().filter_map(schema).collect()
 }
 
-/// Adds the functions of typed interfaces.
-pub fn add_interfaces(catalog: &mut Catalog, interfaces: &BTreeMap<String, Interface>) {
+/// Adds the functions of the typed interfaces that the capability `provider` exports.
+pub fn add_interfaces(
+    catalog: &mut Catalog,
+    provider: &str,
+    interfaces: &BTreeMap<String, Interface>,
+) {
     let entry = |function: &InterfaceFunction| {
-        (
-            plain_name(&function.id.name).to_owned(),
-            fields(&function.signature.params),
-        )
+        let mut schema = fields(&function.signature.params);
+        if let Some(keywords) = schema.as_object_mut() {
+            keywords.insert(PROVIDER.to_owned(), provider.into());
+        }
+        (plain_name(&function.id.name).to_owned(), schema)
     };
     for (id, interface) in interfaces.iter().filter(|(id, _)| id.contains(':')) {
         let functions = interface

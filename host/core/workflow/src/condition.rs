@@ -59,7 +59,7 @@ impl FromStr for Test {
             true => Err(format!(
                 "`{text}`: a step cannot use `from` or `ask`; compare values"
             )),
-            false => Ok(Self(conditions)),
+            false => Ok(Self(conditions.into_test())),
         }
     }
 }

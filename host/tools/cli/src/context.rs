@@ -22,6 +22,7 @@ use manes_ledger::{
 use manes_runtime::host::{Host, PreparedManifest, ProtectedFolders};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::proving::CopyProver;
+use manes_runtime::versions::Versions;
 use manes_runtime::workers::Worker;
 use manes_system::System;
 use manes_system::disk::RealDisk;
@@ -138,8 +139,29 @@ pub(crate) fn small_wasm() -> anyhow::Result<WasmEngine> {
     manes_runtime::opening::engine(&paths::home()?, WasmEngine::with_small_pool)
 }
 
-/// Reads the manifest.
+/// Reads the manifest, and refuses the lines that cannot do what they say, as far as that shows without its servers.
 pub(crate) fn manifest(global: &Global) -> anyhow::Result<Manifest> {
+    let manifest = unreviewed_manifest(global)?;
+    match manifest.check_rules(&Default::default()) {
+        Ok(_) => Ok(manifest),
+        Err(lines) => Err(usage(format!("{}: {lines}", global.manifest.display()))),
+    }
+}
+
+/// The manifest with which a host starts. If a deployed version takes the place of its lines, they do not keep the host from finishing
+/// that version's work.
+pub(crate) fn manifest_of_host(global: &Global) -> anyhow::Result<Manifest> {
+    manifest(global).or_else(|refusal| {
+        let versions = open_reader(&paths::ledger(global)).map(|reader| Versions::read(&reader));
+        match versions {
+            Ok(Ok(versions)) if versions.active.is_some() => unreviewed_manifest(global),
+            _ => Err(refusal),
+        }
+    })
+}
+
+/// Reads the manifest without a review of its rules.
+pub(crate) fn unreviewed_manifest(global: &Global) -> anyhow::Result<Manifest> {
     Manifest::read(&global.manifest).map_err(|error| {
         let help = if global.manifest.exists() {
             ""
@@ -198,7 +220,7 @@ pub(crate) async fn idle_host(
     lasting: Option<LastingParts>,
     project: HostProject,
 ) -> anyhow::Result<Host> {
-    let manifest = manifest(global)?;
+    let manifest = manifest_of_host(global)?;
     builder::write_own_components(&manifest)?;
     // This check comes first: a mistake in the manifest must not create a ledger and its keys.
     let own = ProtectedFolders {
@@ -258,7 +280,7 @@ async fn start(
         && let Some((number, mut stored)) = manes_runtime::opening::deployed(&ledger, &manifest)?
     {
         if taken_over.is_some() {
-            stored.drop_missing_folders();
+            stored.note_lacked_folders();
         }
         print_note!(
             "running version {number} from the ledger; changed files take effect with `manes deploy`"
@@ -278,6 +300,7 @@ async fn start(
         // The agents of the last leader continue, also if the files on this machine differ.
         let mut recorded = own.with_recorded(&ledger, |digest| shared.artifact_file(digest))?;
         recorded.partitions = None;
+        recorded.note_lacked_folders();
         manifest = Arc::new(recorded);
     }
     let partition = manes_partitions::of_ledger(&ledger)?;

@@ -21,10 +21,7 @@ fn shop(top: &str) -> (Desk, Mock) {
     });
     let steps = "steps = [{ do = 'shop/refund' }]";
     let sections = format!("[workflow.a]\n{steps}\n[workflow.b]\n{steps}");
-    let text = format!(
-        "strict_rules = true\n{top}\n{sections}\n{}",
-        shop.server("shop")
-    );
+    let text = format!("{top}\n{sections}\n{}", shop.server("shop"));
     (Desk::new(&text), shop)
 }
 

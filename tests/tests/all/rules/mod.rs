@@ -2,6 +2,7 @@
 
 mod capabilities;
 mod limits;
+mod mistakes;
 mod requests;
 mod tools;
 

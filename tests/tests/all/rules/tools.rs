@@ -91,43 +91,60 @@ fn the_owner_sees_what_is_allowed_and_what_a_version_adds() {
 }
 
 #[test]
-fn every_command_reports_a_void_rule_and_one_setting_refuses_it() {
+fn every_command_refuses_a_void_rule() {
     for (rule, correction) in [
         ("shop/refund ask", r#"restrict = ["shop/refund ask"]"#),
         ("shop/refnud once per order", "did you mean refund?"),
     ] {
-        let (desk, shop, _model) = shop(&format!("tools = ['shop/*', '{rule}']"));
-        let report = || {
-            for command in ["doctor", "run a [{}]", "deploy"] {
-                let ran = manes(&desk, command).ok();
-                let said = if command == "doctor" {
-                    ran.stdout
-                } else {
-                    ran.stderr
-                };
-                assert!(
-                    said.contains(rule) && said.matches(correction).count() == 1,
-                    "{command}: {said}"
-                );
-            }
-        };
-        report();
-        let up = desk.up();
-        report();
-        assert!(
-            manes(&desk, "agents").json()["rule_problems"][0]
-                .as_str()
-                .unwrap()
-                .contains(correction)
+        let (good, void) = (
+            "tools = ['shop/*']",
+            format!("tools = ['shop/*', '{rule}']"),
         );
-        assert_eq!(shop.calls().len(), 2, "the manifest keeps its meaning");
-        edit(&desk, "[role.a]", "strict_rules = true\n[role.a]");
-        assert!(manes(&desk, "deploy").run().stderr.contains(correction));
-        assert!(up.terminate().stderr.contains(correction));
-        manes(&desk, "doctor").exits(1);
-        edit(&desk, "strict_rules = true\n", "");
-        assert_eq!(manes(&desk, "deploy").json()["version"], 1);
+        let (desk, shop, _model) = shop(&void);
+        let refuses = |command: &str| {
+            let ran = manes(&desk, command).run();
+            let said = ran.stdout + &ran.stderr;
+            assert!(ran.code != Some(0), "{command}: {said}");
+            assert!(
+                said.contains(rule) && said.contains(correction),
+                "{command}: {said}"
+            );
+        };
+        std::fs::create_dir(desk.folder().join("cases")).unwrap();
+        std::fs::write(
+            desk.folder().join("cases/a.toml"),
+            "[[event]]\ntopic = 'a'\ndata = '[]'",
+        )
+        .unwrap();
+        for command in [
+            "doctor",
+            "run a [{}]",
+            "deploy",
+            "up",
+            "test",
+            "grants show",
+            "grants explain a shop/refund {}",
+        ] {
+            refuses(command);
+        }
+        edit(&desk, &void, good);
+        let _up = desk.up();
+        edit(&desk, good, &void);
+        for command in ["apply", "swap a", "deploy"] {
+            refuses(command);
+        }
+        assert_eq!(manes(&desk, "agents").json()["rule_problems"], json!([]));
+        assert!(shop.calls().is_empty());
     }
+}
+
+#[test]
+fn the_checks_cannot_be_switched_off() {
+    let (desk, _shop, _model) = shop("tools = ['shop/*']");
+    edit(&desk, "[role.a]", "strict_rules = true\n[role.a]");
+    manes(&desk, "grants show").ok();
+    edit(&desk, "= true", "= false");
+    manes(&desk, "grants show").refuses(2, &["strict_rules = false", "remove it"]);
 }
 
 #[test]

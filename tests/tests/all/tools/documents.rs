@@ -386,17 +386,18 @@ fn no_other_name_makes_a_secret_searchable_and_no_line_of_a_pdf_is_lost_unnotice
 }
 
 #[test]
-fn a_budget_of_calls_refuses_a_search_and_one_of_its_model_gets_a_warning() {
+fn a_budget_of_calls_refuses_a_search_and_one_of_its_model_is_refused() {
     let (model, embedder) = (caller(), Mock::new(embeddings));
-    let desk = desk_with(
-        &model,
-        &embedder,
-        r#"budget = ["0 calls of book/search per day", "$1 of e per day"]"#,
-    );
-    let ran = ask(&desk, r#"book/search {"query":"a"}"#).run();
+    let search = |budget: &str| {
+        let desk = desk_with(&model, &embedder, &format!("budget = ['{budget} per day']"));
+        ask(&desk, r#"book/search {"query":"a"}"#).run()
+    };
+    let ran = search("0 calls of book/search");
     assert!(ran.stdout.contains("0 calls of"), "{}", ran.stdout);
+    let ran = search("900 tokens of e");
+    assert_eq!(ran.code, Some(2));
     assert!(
-        ran.stderr.contains("add a budget of book/search"),
+        ran.stderr.contains("write a budget of book/search"),
         "{}",
         ran.stderr
     );

@@ -234,7 +234,7 @@ fn rules_compare_with_the_name_of_the_user() {
         (r#"--user * shop/order {"customer":"bob"}"#, 3),
         (r#"--user ada shop/order {"customer":["ada","bob"]}"#, 3),
         (r#"shop/order {"customer":"ada"}"#, 3),
-        (r#"shop/order {"customer":"user"}"#, 0),
+        (r#"shop/order {"customer":"user"}"#, 3),
         (
             "--user a@b GET https://shop.example/customers/a%40b/orders",
             0,

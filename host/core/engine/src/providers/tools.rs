@@ -21,8 +21,9 @@ use manes_format::record::EndStatus;
 use manes_format::value::Value;
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::{FunctionId, unversioned};
-use manes_policy::grants::{EffectClaims, Rule};
+use manes_policy::grants::{EffectClaims, Restriction, Rule};
 use manes_policy::marks;
+use manes_policy::wildcard::matches_text;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 use std::any::Any;
@@ -304,13 +305,13 @@ impl ToolInstance {
         }
     }
 
-    /// All tools for which the agent has a rule. A note names the rules that find no tool.
+    /// All tools for which the agent has a rule. The attempt ends if a rule finds no tool, because a model would answer without it.
     async fn available(&self, call: ProviderCall<'_>) -> Result<ProviderAnswer, ProviderFailure> {
         let grants = self.guest.grants.clone();
         // A program creates some of its tools only when it runs.
         let names_tool = |rule: &&Rule| {
             let server = rule.name().split('/').next().unwrap_or_default();
-            !server.contains('*') && server != own::SERVER
+            !server.contains('*') && server != own::SERVER && grants.offer_tool(rule.name())
         };
         let mut lacking = Vec::from_iter(grants.tools.iter().filter(names_tool));
         let servers: Vec<String> = self.visible().map(str::to_owned).collect();
@@ -341,16 +342,34 @@ impl ToolInstance {
                 available.push(tool);
             }
         }
-        let mut answer = ProviderAnswer::from(Ok(Some(Value::List(available))));
         if !lacking.is_empty() {
             let names = BTreeSet::from_iter(lacking.into_iter().map(Rule::name));
-            let warning = format!(
-                "runs without the granted tool {}, which nothing provides now; `manes doctor` and `manes tools` show why",
+            return Err(ProviderFailure::Ended(AbortReason::Lacking(format!(
+                "nothing provides the granted tool {} now; `manes tools` shows why",
                 Vec::from_iter(names).join(", ")
-            );
-            answer.notes = Some(serde_json::json!({ "warning": warning }));
+            ))));
         }
-        Ok(answer)
+        Ok(Ok(Some(Value::List(available))).into())
+    }
+
+    /// Some components list their tools only for an agent, so no host could check the names in its restrictions before.
+    fn check_restrictions(&self, server: &str, tools: &[Value]) -> Result<(), ProviderFailure> {
+        let is_misspelt =
+            |line: &&Restriction| match line.tool().and_then(|name| name.split_once('/')) {
+                Some((own, name)) if own == server && name != "*" => {
+                    !tools.iter().any(|tool| matches_text(name, tool_name(tool)))
+                }
+                _ => false,
+            };
+        match self.guest.grants.restrictions().find(is_misspelt) {
+            Some(line) if !tools.is_empty() => {
+                Err(ProviderFailure::Ended(AbortReason::Denied(format!(
+                    "`{line}` names a tool that {server} does not offer; there are: {}",
+                    Vec::from_iter(tools.iter().map(tool_name)).join(", ")
+                ))))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn visible(&self) -> impl Iterator<Item = &str> {
@@ -408,8 +427,11 @@ impl ToolInstance {
             }
             other => other.map(|_| Vec::new())?,
         };
-        let tools = used.tools.insert(tools.into());
         let fixed = self.fixed_lists.get(server);
+        if fixed.is_some() {
+            self.check_restrictions(server, &tools)?;
+        }
+        let tools = used.tools.insert(tools.into());
         if let Some(fixed) = fixed.filter(|_| self.guest.journal.calls() == calls_before) {
             fixed.get_or_init(|| tools.clone());
         }

@@ -350,7 +350,7 @@ fn only_a_certainly_void_line_is_refused() {
             false,
         ),
     ] {
-        let text = format!("strict_rules = true\n{lines}\n{PROJECT}");
+        let text = format!("{lines}\n{PROJECT}");
         let manifest = Manifest::parse(&text, Path::new("/")).unwrap();
         let problems = manifest.rule_problems(&catalog());
         let found = String::from_iter(problems.iter().map(ToString::to_string));

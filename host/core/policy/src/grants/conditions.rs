@@ -13,8 +13,9 @@
 //! condition, so a typing error in a name allows nothing. An empty list counts as missing. With `?` after the
 //! path, the argument is optional. With `ask`, people have to approve each call.
 //!
-//! The word `user` stands for the name of the event's user. Without a user it is an ordinary word, so rules from before
-//! there were users decide as they did.
+//! The word `user` stands for the name of the event's user. Without a user, no value is equal to it.
+//!
+//! A `*` is [narrow](crate::wildcard::narrow), except where `=` and `in` allow nothing, or compare a value that is known to be a path.
 //!
 //! Some programs ignore the case of names. So no condition holds if `IBAN` is an argument beside or instead of `iban`.
 
@@ -26,8 +27,9 @@ pub(super) use forms::{Form, decimal, plain_file};
 pub use forms::{HOME, WORKSPACE};
 
 use super::evidence::{Evidence, EvidenceSource, SourceText, Spelling, come_from};
+use super::legacy::{self, Edition};
 use crate::classifier::excerpt;
-use crate::wildcard::{address, matches_narrowly, matches_text, names_domain};
+use crate::wildcard::{matches_text, narrow};
 use serde_json::Value as Json;
 use std::fmt;
 use std::str::FromStr;
@@ -89,7 +91,10 @@ struct Constant {
     text: String,
     is_quoted: bool,
     /// True after `like`.
-    is_narrow: bool,
+    is_like: bool,
+    /// True if a `*` after `=` or `in` stands for any text here. The text of a rule does not contain this.
+    is_wide: bool,
+    edition: Edition,
 }
 
 /// The position of ` ask` in a rule without conditions.
@@ -196,6 +201,47 @@ impl Conditions {
     /// The paths of all conditions.
     pub fn paths(&self) -> impl Iterator<Item = &[String]> {
         self.all.iter().map(|condition| condition.path.as_slice())
+    }
+
+    /// These conditions as a test that allows nothing. A `*` then stands for any text, and without a user, `user` is a word.
+    #[must_use]
+    pub fn into_test(mut self) -> Self {
+        for (_, constant) in self.constants_mut() {
+            constant.is_wide = true;
+        }
+        self
+    }
+
+    /// Lets a `*` stand for any text in the arguments that can be neither a host, nor a command, nor a recipient.
+    pub(super) fn widen(&mut self, is_harmless: impl Fn(&[String]) -> bool) {
+        for (path, constant) in self.constants_mut() {
+            constant.is_wide |= constant.text.contains('*') && is_harmless(path);
+        }
+    }
+
+    pub(super) fn set_edition(&mut self, edition: Edition) {
+        for (_, constant) in self.constants_mut() {
+            constant.edition = edition;
+        }
+    }
+
+    pub(super) fn is_before_0_7(&self) -> bool {
+        let mut constants = self.all.iter().filter_map(Condition::choices).flatten();
+        constants.any(|constant| constant.edition == Edition::Before0_7)
+    }
+
+    fn constants_mut(&mut self) -> impl Iterator<Item = (&[String], &mut Constant)> {
+        self.all
+            .iter_mut()
+            .flat_map(|Condition { path, check, .. }| {
+                let constants: &mut [Constant] = match check {
+                    Check::Compare(_, constant) => std::slice::from_mut(constant),
+                    Check::OneOf(constants) => constants,
+                    Check::From(_) => &mut [],
+                };
+                let path = path.as_slice();
+                constants.iter_mut().map(move |constant| (path, constant))
+            })
     }
 
     /// Whether a value meets the conditions. Its sources are not known.
@@ -403,6 +449,7 @@ impl Condition {
             Some(user) => {
                 (value.is_string() || value.is_u64() || value.is_i64()) && text_of(value) == user
             }
+            None if constant.is_user() && !constant.is_plain() => false,
             None => self.form.meets(constant, comparison, value),
         };
         match &self.check {
@@ -465,11 +512,24 @@ impl Condition {
                 format!("{path} {shown} does not occur in {sources}{found}")
             }
             Check::Compare(..) | Check::OneOf(_) => {
-                let user = evidence.user().filter(|_| self.names_user());
-                let user = user
-                    .map(|user| format!("; the user is {user:?}"))
-                    .unwrap_or_default();
-                format!("{path} is {shown}, and the rule demands {self}{user}")
+                let mut all = self.choices().into_iter().flatten();
+                let is_too_wide = |one: &Constant| {
+                    one.is_narrow()
+                        && value
+                            .as_str()
+                            .is_some_and(|text| matches_text(&one.text, text))
+                };
+                let remark = match evidence.user() {
+                    Some(user) if self.names_user() => format!("; the user is {user:?}"),
+                    None if self.names_user() && text_of(value) == "user" => {
+                        "; the event has no user, and the word needs quotes, as in 'user'".to_owned()
+                    }
+                    _ if all.any(is_too_wide) => {
+                        "; a `*` covers no character that could name another host, or add a command or a recipient".to_owned()
+                    }
+                    _ => String::new(),
+                };
+                format!("{path} is {shown}, and the rule demands {self}{remark}")
             }
         }
     }
@@ -488,14 +548,27 @@ impl Constant {
         Self {
             text,
             is_quoted,
-            is_narrow: false,
+            is_like: false,
+            is_wide: false,
+            edition: Edition::Current,
         }
     }
 
+    /// True if it is compared as in a test.
+    fn is_plain(&self) -> bool {
+        self.is_wide || self.edition == Edition::Before0_7
+    }
+
+    /// True if it has a narrow `*`. After `=`, a `*` alone plainly means every text.
+    fn is_narrow(&self) -> bool {
+        self.text.contains('*') && (self.is_like || !(self.is_plain() || self.text == "*"))
+    }
+
     fn matches(&self, text: &str) -> bool {
-        match self.is_narrow {
-            true => matches_narrowly(&self.text, text),
-            false => matches_text(&self.text, text),
+        match (self.is_narrow(), self.edition) {
+            (false, _) => matches_text(&self.text, text),
+            (true, Edition::Current) => narrow::matches(&self.text, text),
+            (true, Edition::Before0_7) => legacy::is_like(&self.text, text),
         }
     }
 
@@ -682,17 +755,9 @@ impl ConditionReader<'_> {
     }
 
     fn narrow_pattern(&mut self) -> Result<Constant, ConditionError> {
-        let before = self.rest;
-        let constant = self.constant()?;
-        if address(&constant.text).is_some_and(|[_, host, _]| !names_domain(host)) {
-            self.rest = before;
-            return Err(self.expected(
-                "in a host, `*` can stand only for a subdomain or the port, as in https://*.example.com/*",
-            ));
-        }
         Ok(Constant {
-            is_narrow: true,
-            ..constant
+            is_like: true,
+            ..self.constant()?
         })
     }
 
@@ -766,8 +831,8 @@ impl fmt::Display for Condition {
                 write!(f, " {symbol} {constant}")
             }
             Check::OneOf(constants) => {
-                let is_narrow = constants.iter().any(|constant| constant.is_narrow);
-                let word = if is_narrow { "like" } else { "in" };
+                let is_like = constants.iter().any(|constant| constant.is_like);
+                let word = if is_like { "like" } else { "in" };
                 let constants: Vec<String> = constants.iter().map(ToString::to_string).collect();
                 write!(f, " {word} {}", constants.join(", "))
             }

@@ -5,8 +5,7 @@
 //! ```
 //!
 //! * The method is in upper case, or `*` for every method.
-//! * A grant without a scheme covers https on port 443 and http on port 80. If it names a port, it
-//!   covers both schemes on this port.
+//! * A grant without a scheme covers only https. For a loopback address, it covers http too.
 //! * A host is a name, an IPv4 address, an IPv6 address in brackets, or `*.name`. The last form
 //!   covers names with one or more labels before `name`. It never covers `name` itself or an
 //!   address.
@@ -27,6 +26,7 @@ use super::capability::OnUnknown;
 use super::conditional::ConditionalGrant;
 use super::conditions::{ConditionError, Conditions};
 use super::evidence::Spelling;
+use super::legacy::Edition;
 use crate::classifier::{
     CallFacts, ENCODED_SLASH, UrlHost, host_of, method_of, origin, path_of, port_of,
 };
@@ -105,7 +105,7 @@ enum HostPattern {
 pub struct HttpGrant {
     /// `None` for every method.
     method: Option<String>,
-    /// `None` for both schemes.
+    /// `None` if the text has none.
     scheme: Option<String>,
     hosts: HostPattern,
     /// `None` for the default port of the scheme.
@@ -115,9 +115,32 @@ pub struct HttpGrant {
     conditions: Conditions,
     /// `None` if the method decides.
     on_unknown: Option<OnUnknown>,
+    pub(super) edition: Edition,
+}
+
+/// True for the arguments of a request that lie in its path.
+pub(super) fn is_in_path(argument: &[String]) -> bool {
+    argument
+        .first()
+        .is_some_and(|name| name == "path" || name == "segment")
 }
 
 impl HttpGrant {
+    /// The scheme that it allows. `None` for both.
+    fn allowed_scheme(&self) -> Option<&str> {
+        let needs_tls = self.edition == Edition::Current && !self.is_loopback();
+        self.scheme.as_deref().or(needs_tls.then_some("https"))
+    }
+
+    /// This grant for plain HTTP, if it allows only HTTPS without saying so.
+    #[must_use]
+    pub fn with_plain_scheme(&self) -> Option<Self> {
+        (self.scheme.is_none() && !self.is_loopback()).then(|| Self {
+            scheme: Some("http".to_owned()),
+            ..self.clone()
+        })
+    }
+
     /// The port, unless it is the default of the scheme.
     #[must_use]
     pub const fn port(&self) -> Option<u16> {
@@ -171,7 +194,7 @@ impl HttpGrant {
         };
         let default_port = if scheme == "http" { 80 } else { 443 };
         self.method.as_ref().is_none_or(|m| m == method)
-            && self.scheme.as_ref().is_none_or(|s| s == scheme)
+            && self.allowed_scheme().is_none_or(|own| own == scheme)
             && self.hosts.matches(host)
             && self.port.unwrap_or(default_port) == *port
             && is_under(path.split('?').next().unwrap_or_default(), &self.path)
@@ -218,7 +241,8 @@ impl FromStr for HttpGrant {
     type Err = HttpGrantError;
 
     fn from_str(text: &str) -> Result<Self, HttpGrantError> {
-        let (text, conditions) = Conditions::split(text)?;
+        let (text, mut conditions) = Conditions::split(text)?;
+        conditions.widen(is_in_path);
         let (method, url) = text.split_once(' ').ok_or(HttpGrantError::Form)?;
         let (scheme, target) = match url.split_once("://") {
             Some((scheme, target)) if !scheme.contains('/') => (Some(scheme), target),
@@ -242,6 +266,7 @@ impl FromStr for HttpGrant {
             path,
             conditions,
             on_unknown: None,
+            edition: Edition::Current,
         })
     }
 }
@@ -418,7 +443,6 @@ pub(super) fn suggestion(method: &str, scheme: &str, host: &str, port: u16, path
             .unwrap_or("/"),
         None => path,
     };
-    // A grant without a scheme would cover both schemes.
     let origin = origin_with_scheme(scheme, host, port);
     format!("{method} {origin}{path}")
 }
@@ -445,10 +469,10 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_without_a_scheme_is_both_on_their_own_ports() {
+    fn a_grant_without_a_scheme_allows_plain_http_only_on_loopback() {
         for (url, expected) in [
             ("https://example.com/", true),
-            ("http://example.com/", true),
+            ("http://example.com/", false),
             ("https://EXAMPLE.com:443/x?y", true),
             ("http://example.com:443/", false),
             ("https://example.com:80/", false),
@@ -459,11 +483,16 @@ mod tests {
         ] {
             assert_eq!(allows("GET example.com/", "GET", url), expected, "{url}");
         }
-        assert!(allows(
-            "GET example.com:8080/",
-            "GET",
-            "http://example.com:8080/"
-        ));
+        for (host, expected) in [
+            ("example.com", false),
+            ("10.0.0.1", false),
+            ("localhost", true),
+            ("127.0.0.1", true),
+            ("[::1]", true),
+        ] {
+            let (grant, url) = (format!("GET {host}:8080/"), format!("http://{host}:8080/"));
+            assert_eq!(allows(&grant, "GET", &url), expected, "{host}");
+        }
         assert!(allows(
             "GET example.com:8080/",
             "GET",

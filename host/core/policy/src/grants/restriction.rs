@@ -14,6 +14,7 @@ use super::conditions::{Approval, ConditionError, ConditionReader, Conditions};
 use super::decision::Decision;
 use super::evidence::{Evidence, Spelling};
 use super::http::{self, HttpGrantError};
+use super::legacy;
 use super::once::{Once, UsedValue};
 use super::target::Target;
 use crate::classifier::{CallFacts, SCHEDULES};
@@ -211,7 +212,7 @@ impl Restriction {
         };
         let reason = match &self.unless {
             Some(unless) => match unless.check(&arguments, evidence, spelling) {
-                Ok(()) => unless.hidden_address(&arguments)?,
+                Ok(()) => legacy::hidden_address(unless, &arguments)?,
                 Err(unmet) => unmet.reason,
             },
             None if self.when.is_empty() => "it is never allowed".to_owned(),
@@ -350,13 +351,16 @@ impl FromStr for Restriction {
                 Demand::Ask(reader.approval().ok_or(RestrictionError::Demand)?)
             };
             if reader.word("if") {
-                when = reader.conditions()?;
+                when = reader.conditions()?.into_test();
             }
             if reader.word("unless") {
                 unless = Some(reader.conditions()?);
             }
             demand
         };
+        if let (Target::Request(_), Some(unless)) = (&target, &mut unless) {
+            unless.widen(http::is_in_path);
+        }
         match reader.rest.split_whitespace().next() {
             Some("or") => Err(RestrictionError::Or),
             Some(_) => Err(RestrictionError::Rest(reader.rest.trim().to_owned())),

@@ -14,6 +14,7 @@ use super::effects::EffectClaims;
 use super::evidence::Evidence;
 use super::flow::FlowRules;
 use super::http::{HttpGrant, suggestion};
+use super::legacy::Edition;
 use super::once::UsedValue;
 use super::publish::PublishGrant;
 use super::restriction::Restriction;
@@ -76,6 +77,9 @@ pub struct Grants {
     /// What the schemas of tools say about the arguments that these rules read. A manifest does not contain this.
     #[serde(skip_serializing_if = "Declared::is_empty")]
     pub declared: Declared,
+    /// The meaning that the rules have. Only [`Grants::in_edition`] changes it.
+    #[serde(skip)]
+    pub edition: Edition,
 }
 
 /// The beginning of the names of tools that ask people. `people/finance` asks the group `finance`.

@@ -65,6 +65,9 @@ pub(crate) fn continued(old: &Deployment, active: &Deployment) -> Option<Deploym
 
 /// The active grants as they bind an attempt of `old`.
 pub(crate) fn binding_grants(old: &Deployment, mut active: Arc<Grants>) -> Arc<Grants> {
+    if active.edition != old.grants.edition {
+        active = Arc::new(Grants::clone(&active).in_edition(old.grants.edition));
+    }
     if has_other_model(old, &active) {
         Arc::make_mut(&mut active)
             .models
@@ -82,6 +85,9 @@ fn has_other_model(old: &Deployment, active: &Grants) -> bool {
 /// cannot enforce three kinds: the permissions to emit events, which a replay checks only against the
 /// deployment of the attempt, the host folder that a guest folder stands for, and secrets in requests.
 fn can_resume(old: &Grants, now: &Grants) -> bool {
+    if now.edition != old.edition {
+        return can_resume(old, &now.clone().in_edition(old.edition));
+    }
     let elsewhere = |directory: &DirectoryGrant| {
         let same = |other: &&DirectoryGrant| other.guest() == directory.guest();
         now.directories

@@ -211,10 +211,13 @@ impl Host {
         Box::pin(self.list_component_tools(&mut plan)).await;
         for (name, grants) in agent_grants {
             let grants = plan.manifest.with_declared(grants, &plan.catalog);
-            Box::pin(self.check_tools(&mut plan, &name, &grants)).await?;
             self.plan_agent(registry, &mut plan, &name, &grants)?;
         }
         self.review_rules(&mut plan)?;
+        // In a test, stubs take the place of what is missing.
+        if self.script.is_none() {
+            plan.hold_agents();
+        }
         self.plan_removals(registry, &mut plan)?;
         self.plan_appends(registry, &mut plan)?;
         Ok(plan)
@@ -384,6 +387,12 @@ impl DeploymentPlan {
             .get(name)
             .cloned()
             .unwrap_or_default()
+    }
+
+    /// The capabilities that provide interfaces for `name`.
+    pub(super) fn providers_of(&self, name: &str) -> impl Iterator<Item = &str> {
+        let all = self.dependencies.providers.get(name).into_iter();
+        all.flat_map(BTreeMap::values).map(String::as_str)
     }
 
     fn status(&self, name: &str) -> u64 {

@@ -109,13 +109,6 @@ pub enum HostError {
         known: String,
         hint: String,
     },
-    #[error("`{key}` of {name}: {message}")]
-    UnknownTool {
-        name: String,
-        /// The key in the manifest, `tools` or `budget`.
-        key: &'static str,
-        message: String,
-    },
     #[error(
         "the manifest has no agent and no capability {name}; {known}. To add one, write a section \
          [agent.{name}] or [capability.{name}]{hint}"

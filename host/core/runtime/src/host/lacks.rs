@@ -59,10 +59,17 @@ pub fn explain(interfaces: &[String], capabilities: &[CapabilityView]) -> String
 }
 
 fn hindrance(capability: &CapabilityView) -> String {
-    let name = &capability.name;
-    match capability.state == UNLOADED {
-        true => format!("{name} starts only with `manes load {name}`"),
-        false => format!("{name} waits for {}", capability.waits_for.join(", ")),
+    absence(
+        &capability.name,
+        capability.state != UNLOADED,
+        &capability.waits_for,
+    )
+}
+
+pub(super) fn absence(name: &str, is_loaded: bool, waits_for: &[String]) -> String {
+    match is_loaded {
+        false => format!("{name} starts only with `manes load {name}`"),
+        true => format!("{name} waits for {}", waits_for.join(", ")),
     }
 }
 
@@ -134,7 +141,7 @@ pub fn at_start(
         let users = users.filter(|(_, agent)| names_server(&agent.tools, &one.name));
         lines.extend(users.map(|(user, _)| {
             let (server, why) = (&one.name, hindrance(one));
-            format!("{user} runs without the tools of {server}, because {why}")
+            format!("{user} waits for the tools of {server}, because {why}")
         }));
     }
     lines

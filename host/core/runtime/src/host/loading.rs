@@ -81,6 +81,7 @@ impl Host {
         let mut registry = self.registry.lock().await;
         let mut next = Manifest::clone(&self.manifest());
         next.adopt(manifest, name);
+        next.lacked_folders.remove(name);
         let mut components = registry.components.clone();
         let has_folders = components.folders_of(name).has_same_folders(&folders);
         let before = components
@@ -88,6 +89,7 @@ impl Host {
             .filter(|before| before.digest != loaded.digest);
         components.put(role, name, loaded.clone(), folders);
         let plan = self.plan(&registry, Arc::new(next), components).await?;
+        self.refuse_new_void_lines(&plan)?;
         let stopped = plan.changed(&registry, name, ACTIVE, WAITING);
         if !stopped.is_empty() {
             let diff = before
@@ -150,7 +152,10 @@ impl Host {
             )));
         }
         let plan = self.plan(&registry, manifest, components).await?;
-        let by = plan.changed(&registry, name, ACTIVE, WAITING);
+        let mut by = plan.changed(&registry, name, ACTIVE, WAITING);
+        by.extend(plan.waiting_for_tools_of(name));
+        by.sort();
+        by.dedup();
         if !by.is_empty() && !force {
             return Err(HostError::InUse {
                 name: name.to_owned(),

@@ -15,6 +15,7 @@ mod folder_grants;
 mod forget;
 pub mod fork_plan;
 mod forks;
+mod holds;
 mod idle_threads;
 pub mod inspect;
 mod kept;

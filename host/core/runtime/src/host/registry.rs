@@ -127,7 +127,9 @@ impl Registry {
 
 /// Tells bodies apart. Each change needs this for all agents, and the canonical encoding takes much longer.
 pub(super) fn fingerprint(body: &DeploymentBody) -> Digest {
-    Digest::of(&serde_json::to_vec(body).unwrap_or_else(|_| body.encode()))
+    let mut bytes = serde_json::to_vec(body).unwrap_or_else(|_| body.encode());
+    bytes.push(body.grants.edition as u8);
+    Digest::of(&bytes)
 }
 
 /// The parts of a manifest section that the body of a deployment record repeats.

@@ -58,7 +58,6 @@ const fn code(error: &HostError) -> ErrorCode {
         | HostError::CircularDependency { .. }
         | HostError::NotImported { .. }
         | HostError::UnknownFunction { .. }
-        | HostError::UnknownTool { .. }
         | HostError::Claims { .. } => ErrorCode::Unusable,
         HostError::Busy { .. } => ErrorCode::Busy,
         HostError::Stopped | HostError::Unavailable(_) => ErrorCode::Stopping,
@@ -79,7 +78,6 @@ pub fn with_manifest_line(manifest: &Manifest, error: &HostError) -> Option<Stri
         HostError::NotImported { name, .. } | HostError::UnknownFunction { name, .. } => {
             (name, "capabilities")
         }
-        HostError::UnknownTool { name, key, .. } => (name, *key),
         HostError::Folder { name, .. } if let Some(role) = name.strip_suffix(".skills") => {
             (manifest.agent.get_key_value(role)?.0, "skills")
         }

@@ -3,26 +3,29 @@
 use super::deploying::DeploymentPlan;
 use super::{Host, HostError};
 use crate::catalog;
-use crate::did_you_mean::suggest;
 use crate::manifest::{Manifest, RuleProblem};
 use manes_engine::providers::introspection::{self, Introspection};
-use manes_policy::budget::Budget;
-use manes_policy::grants::{Catalog, Functions, Grants};
-use serde_json::Value as Json;
+use manes_policy::grants::{Catalog, Functions};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl DeploymentPlan {
+    pub(super) fn refuse_void_lines(&self) -> Result<(), HostError> {
+        self.manifest
+            .refuse_fatal(&self.problems)
+            .map_err(HostError::Other)
+    }
+
     /// Fills the catalog with all that is known without asking a component.
     pub(super) fn list_known(&mut self) {
         for builtin in &self.builtin {
-            catalog::add_interfaces(&mut self.catalog, builtin.interfaces());
+            catalog::add_interfaces(&mut self.catalog, builtin.name(), builtin.interfaces());
             let tools = builtin.tools();
             self.catalog
                 .extend((!tools.is_empty()).then(|| (builtin.name().to_owned(), tools)));
         }
-        for component in self.components.capabilities.values() {
-            catalog::add_interfaces(&mut self.catalog, &component.exports);
+        for (name, component) in &self.components.capabilities {
+            catalog::add_interfaces(&mut self.catalog, name, &component.exports);
         }
     }
 }
@@ -84,30 +87,31 @@ impl Host {
                 Some(_) => self.tools_of(plan, &name).await,
                 None => continue,
             };
-            match tools.filter(|tools| !tools.is_empty()) {
-                Some(tools) => drop(plan.catalog.insert(name, tools)),
-                None if self.script.is_some() => {}
-                None => {
-                    tracing::warn!(target: "manes::manifest", "{name} lists no tools before an agent runs, so the names in its rules are not checked")
-                }
-            }
+            // Without a list, the names are checked when an agent gets one.
+            plan.catalog.extend(
+                tools
+                    .filter(|tools| !tools.is_empty())
+                    .map(|tools| (name, tools)),
+            );
         }
     }
 
-    /// Finds the rules that cannot do what they say. A stored version was checked when it was deployed, and has to start anyway.
+    /// Finds the lines that cannot do what they say. A project from the ledger has to start anyway, and its agents are held.
     pub(super) fn review_rules(&self, plan: &mut DeploymentPlan) -> Result<(), HostError> {
-        // The servers of a test are stubs.
-        if self.script.is_some() {
-            return Ok(());
+        plan.problems = plan.manifest.rule_problems(&plan.catalog);
+        match plan.manifest.stored.is_some() || plan.manifest.is_recorded {
+            true => Ok(()),
+            false => plan.refuse_void_lines(),
         }
-        let manifest = &plan.manifest;
-        plan.problems = manifest.rule_problems(&plan.catalog);
-        match manifest.stored {
-            Some(_) => Ok(()),
-            None => manifest
-                .refuse_fatal(&plan.problems)
-                .map_err(HostError::Other),
-        }
+    }
+
+    /// Refuses a change of a project from the ledger that adds such a line.
+    pub(super) fn refuse_new_void_lines(&self, plan: &DeploymentPlan) -> Result<(), HostError> {
+        let (known, mut problems) = (self.rule_problems(), plan.problems.clone());
+        problems.retain(|problem| !known.contains(&problem.to_string()));
+        plan.manifest
+            .refuse_fatal(&problems)
+            .map_err(HostError::Other)
     }
 
     fn asker<'a>(&'a self, name: &'a str) -> Introspection<'a> {
@@ -116,56 +120,6 @@ impl Host {
             system: &self.context.system,
             providers: &self.context.providers,
         }
-    }
-
-    /// Checks that the tools in the rules and budgets of an agent exist, with the arguments in conditions. A budget for another
-    /// name would limit nothing, and neither would a condition on an optional argument.
-    pub(super) async fn check_tools(
-        &self,
-        plan: &mut DeploymentPlan,
-        agent: &str,
-        grants: &Grants,
-    ) -> Result<(), HostError> {
-        let rules = grants.tools.iter();
-        let rules = rules.map(|rule| ("tools", rule.name(), rule.argument_names().collect()));
-        let budgets = grants.budgets.own.iter().filter_map(Budget::target);
-        let budgets = budgets.map(|target| ("budget", target, Vec::new()));
-        for (key, name, arguments) in rules.chain(budgets) {
-            let Some((server, tool)) = name.split_once('/').filter(|_| !name.contains('*')) else {
-                continue;
-            };
-            let Some(tools) = self.tools_of(plan, server).await else {
-                continue;
-            };
-            let unknown = |what: &str, unknown: &str, known: Vec<&str>| {
-                let hint = suggest(unknown, known.iter().copied());
-                let known = known.join(", ");
-                HostError::UnknownTool {
-                    name: agent.to_owned(),
-                    key,
-                    message: format!("{name:?} has no {what} {unknown}; there are: {known}{hint}"),
-                }
-            };
-            let Some(parameters) = tools.get(tool) else {
-                return Err(unknown(
-                    "tool",
-                    tool,
-                    tools.keys().map(String::as_str).collect(),
-                ));
-            };
-            let parameters = parameters
-                .get("properties")
-                .and_then(Json::as_object)
-                .into_iter()
-                .flatten()
-                .map(|(name, _)| name.as_str());
-            let known: Vec<&str> = parameters.collect();
-            let missing = |argument: &&&str| !known.is_empty() && !known.contains(*argument);
-            if let Some(argument) = arguments.iter().find(missing) {
-                return Err(unknown("argument", argument, known));
-            }
-        }
-        Ok(())
     }
 
     /// The tools of a toolbox, with their schemas. `None` if the server has no list yet.

@@ -31,8 +31,8 @@ impl Host {
         let (manifest, components) = self.load_project(project).await?;
         manifest.sendable_secrets(false).map_err(HostError::Other)?;
         self.plan(&*self.registry.lock().await, manifest, components)
-            .await
-            .map(drop)
+            .await?
+            .refuse_void_lines()
     }
 
     /// Activates an uploaded project as a new version.
@@ -50,9 +50,7 @@ impl Host {
                 components.clone(),
             )
             .await?;
-        manifest
-            .refuse_fatal(&tried.problems)
-            .map_err(HostError::Other)?;
+        tried.refuse_void_lines()?;
         let untried = self.try_programs(&tried).await?;
         let mut registry = self.registry.lock().await;
         let mut plan = self.plan(&registry, manifest, components).await?;
@@ -81,7 +79,9 @@ impl Host {
     /// There is no such version, or it cannot run any more. Nothing has changed.
     pub async fn roll_back(&self, to: Option<u64>) -> Result<VersionReply, HostError> {
         let _one = self.upload.lock().await;
-        self.run_version(self.earlier_version(to).await?).await
+        let version = self.earlier_version(to).await?;
+        Box::pin(self.try_project(&version.project)).await?;
+        self.run_version(version).await
     }
 
     /// The version to which [`Host::roll_back`] would return.
@@ -108,6 +108,7 @@ impl Host {
     }
 
     /// Activates a version under its number, which another ledger may have given it. Its project must be stored.
+    /// If it has a line that cannot do what it says, its agents are held.
     ///
     /// # Errors
     /// It cannot run. Nothing has changed.

@@ -114,8 +114,10 @@ impl Replayer {
     ) -> Result<Vec<ReplayReport>, ReplayError> {
         let mut reports = Vec::new();
         for instance in served_instances(&recorded.calls, name)? {
-            let capability = self.capability(records, recorded, name)?;
+            let mut capability = self.capability(records, recorded, name)?;
             let (event, agent) = inputs(recorded)?;
+            let own = Arc::make_mut(&mut capability);
+            own.grants = Arc::new(Grants::clone(&own.grants).in_edition(agent.grants.edition));
             let start = &recorded.start.envelope;
             let subject = AttemptContext {
                 agent: agent.name,

@@ -31,7 +31,9 @@ pub(super) fn compare(
         .later_deployments
         .iter()
         .filter_map(DeploymentBody::of);
-    let in_force: Vec<Grants> = bodies.map(|body| body.grants).collect();
+    let in_force: Vec<Grants> = bodies
+        .map(|body| body.grants.in_edition(grants.edition))
+        .collect();
     let need_evidence = in_force.iter().any(Grants::need_evidence);
     let evidence = need_evidence.then(|| recorded.evidence());
     let evidence = evidence.unwrap_or_default();

@@ -201,6 +201,21 @@ impl AgentQueue {
         }
     }
 
+    /// Returns the next activation that has had an attempt, and leaves all new events in their places.
+    pub(super) fn pop_begun(&mut self, works: &OpenActivations) -> Option<NextWork> {
+        let has_begun = |id: &ActivationId| {
+            is_ready(id, works) && works.get(id).is_some_and(|work| work.first_start.is_some())
+        };
+        let unthreaded = (!self.needs_threads()).then_some(&mut self.ready);
+        let of_threads = self.threads.as_deref_mut().into_iter();
+        let of_threads =
+            of_threads.flat_map(|threads| [&mut threads.continuing, &mut threads.turns]);
+        let mut queues = of_threads.chain(unthreaded);
+        queues
+            .find_map(|ids| ids.remove(ids.iter().position(has_begun)?))
+            .map(NextWork::Known)
+    }
+
     /// Counts an attempt that a host executes from now on.
     pub(super) fn run(&mut self, work: &OpenActivation) {
         self.running += 1;

@@ -398,6 +398,11 @@ impl RouterState {
         self.agents.get_mut(name)?.pop(&self.works)
     }
 
+    /// Returns the next work of an agent that takes no new events.
+    pub fn pop_begun(&mut self, name: &str) -> Option<NextWork> {
+        self.agents.get_mut(name)?.pop_begun(&self.works)
+    }
+
     /// Lets an activation begin or continue as soon as its agent can, and its thread allows it.
     fn make_ready(&mut self, id: &ActivationId) {
         let Some(work) = self.works.get_mut(id) else {

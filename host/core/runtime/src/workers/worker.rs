@@ -218,6 +218,12 @@ impl Worker {
             .any(|why| matches!(why, Refusal::Lacking(_)))
     }
 
+    /// The lines of the deployed version for which this host would hold agents after a takeover.
+    #[must_use]
+    pub fn void_lines(&self) -> Option<String> {
+        self.deployments.void_lines()
+    }
+
     fn current_refusals(&self) -> BTreeMap<String, Refusal> {
         let mut refusals = self.state().refusals.clone();
         refusals.retain(|agent, _| self.deployments.recorded.leaf(agent).is_some());

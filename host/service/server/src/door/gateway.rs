@@ -40,6 +40,7 @@ pub(super) enum Destination {
 pub struct Gateway {
     pub(super) destination: watch::Sender<Destination>,
     leaving: watch::Receiver<bool>,
+    has_void_version: watch::Sender<bool>,
 }
 
 impl Gateway {
@@ -49,7 +50,13 @@ impl Gateway {
         Self {
             destination: watch::Sender::new(Destination::Nobody(None)),
             leaving,
+            has_void_version: watch::Sender::new(false),
         }
+    }
+
+    /// While this is set, a standby is not ready, so that a rolling upgrade stops before it replaces the leader.
+    pub fn set_void_version(&self, is_void: bool) {
+        self.has_void_version.send_replace(is_void);
     }
 
     /// Lets the host of this process answer. `api` has its routes without any authentication, and `requests` is the
@@ -124,6 +131,11 @@ impl Gateway {
             }
             Destination::Own(own) if own.host.obstacle().is_some() => {
                 Some("this partition has not caught up with partition 0\n")
+            }
+            Destination::Leader(_) | Destination::Nobody(_) if *self.has_void_version.borrow() => {
+                Some(
+                    "the deployed version has a line that cannot do what it says; correct it, and run `manes deploy`\n",
+                )
             }
             Destination::Nobody(since)
                 if since.is_none_or(|since| since.elapsed() > VACANCY_MAX) =>

@@ -91,7 +91,7 @@ impl HostClient {
             return Ok(running);
         }
         service::check_may_lead(global)?;
-        build::refresh(&context::manifest(global)?).await?;
+        build::refresh(&context::manifest_of_host(global)?).await?;
         let host = match context::idle_host(global, None, HostProject::Deployed).await {
             Ok(opened) => Arc::new(opened),
             Err(error) => return Self::of_late_leader(global, error).await,

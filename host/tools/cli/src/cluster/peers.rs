@@ -85,10 +85,29 @@ impl ToLeader {
     async fn pass_requests(&self, term: u64) -> Infallible {
         loop {
             if let Ok(stream) = self.connect(PeerService::Door, term).await {
-                self.gateway.follow(stream).await;
+                tokio::select! {
+                    biased;
+                    never = self.await_correction() => match never {},
+                    () = self.gateway.follow(stream) => {}
+                }
             }
             sleep(RETRY).await;
         }
+    }
+
+    /// Keeps this host from being ready until the deployed version passes its checks.
+    async fn await_correction(&self) -> Infallible {
+        if let Some(lines) = self.worker.void_lines() {
+            self.gateway.set_void_version(true);
+            print_note!(
+                "this host is not ready until `manes deploy` has corrected the deployed version: {lines}"
+            );
+            while self.worker.void_lines().is_some() {
+                sleep(REPORT_EVERY).await;
+            }
+        }
+        self.gateway.set_void_version(false);
+        pending().await
     }
 
     async fn run_attempts(&self, term: u64) -> Infallible {

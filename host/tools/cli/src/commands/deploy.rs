@@ -130,7 +130,7 @@ fn print(global: &Global, reply: &VersionReply) -> anyhow::Result<CommandExit> {
         print_line!("  {}", render::plain(widening));
     }
     for name in &reply.waiting {
-        print_note!("{name} waits for a capability; `manes agents` names it");
+        print_note!("{name} waits; `manes agents` says for what");
     }
     for name in &reply.untried {
         print_note!(

@@ -170,7 +170,7 @@ fn tempfile(folder: &std::path::Path) -> std::io::Result<()> {
 /// The tools of each language. Missing tools are a problem only if the manifest needs them.
 async fn tools(global: &Global) -> Vec<DoctorCheck> {
     let home = paths::home().unwrap_or_default();
-    let targets = context::manifest(global).map(|manifest| sources::targets(&manifest));
+    let targets = context::unreviewed_manifest(global).map(|manifest| sources::targets(&manifest));
     let targets = targets.unwrap_or_default();
     let mut checks = Vec::new();
     for toolchain in Toolchain::ALL {
@@ -206,7 +206,7 @@ async fn tools(global: &Global) -> Vec<DoctorCheck> {
 /// Tries to confine a process. A failure is a problem only if the manifest has a native program.
 fn confinement(global: &Global) -> DoctorCheck {
     let what = "native mode";
-    let agents = context::manifest(global)
+    let agents = context::unreviewed_manifest(global)
         .map(|manifest| manifest.agent)
         .unwrap_or_default();
     let user = agents.iter().find(|(_, agent)| agent.native.is_some());
@@ -228,7 +228,7 @@ fn confinement(global: &Global) -> DoctorCheck {
 
 /// Runs a command in the sandbox of each workspace.
 async fn workspaces(global: &Global) -> Vec<DoctorCheck> {
-    let Ok(manifest) = context::manifest(global) else {
+    let Ok(manifest) = context::unreviewed_manifest(global) else {
         return Vec::new();
     };
     let (what, mut checks) = ("workspace", Vec::new());
@@ -255,7 +255,7 @@ fn manifest(global: &Global) -> DoctorCheck {
             "create a project with `manes new hello`, or use --manifest FILE",
         );
     }
-    match context::manifest(global) {
+    match context::unreviewed_manifest(global) {
         Ok(manifest) => {
             let agents = render::count(manifest.agent.len() as u64, "agent");
             let capabilities = manifest.capability.len();
@@ -273,7 +273,7 @@ fn manifest(global: &Global) -> DoctorCheck {
 
 /// The models that would not see the tools of their agents.
 async fn models(global: &Global) -> Vec<DoctorCheck> {
-    let Ok(manifest) = context::manifest(global) else {
+    let Ok(manifest) = context::unreviewed_manifest(global) else {
         return Vec::new();
     };
     let check = |name| {
@@ -290,7 +290,7 @@ async fn models(global: &Global) -> Vec<DoctorCheck> {
 
 /// The grants that match no import, and the granted capabilities and tools that agents would lack.
 fn capabilities(global: &Global) -> Option<Vec<DoctorCheck>> {
-    let manifest = context::manifest(global).ok()?;
+    let manifest = context::unreviewed_manifest(global).ok()?;
     let is_needed = |files: &ComponentFiles<'_>| {
         let agent = manifest.agent.get(files.name);
         agent.is_none_or(|agent| !agent.capabilities.is_empty())
@@ -331,7 +331,7 @@ fn capabilities(global: &Global) -> Option<Vec<DoctorCheck>> {
 
 /// Reaches the server and the streams of `[nats]`.
 async fn nats(global: &Global) -> Vec<DoctorCheck> {
-    let Ok(manifest) = context::manifest(global) else {
+    let Ok(manifest) = context::unreviewed_manifest(global) else {
         return Vec::new();
     };
     let check = |(section, reached): (String, Result<&str, _>)| match reached {
@@ -350,7 +350,7 @@ async fn nats(global: &Global) -> Vec<DoctorCheck> {
 
 /// The rules that cannot do what they say. They are a problem only if a host would refuse them.
 async fn rules(global: &Global) -> Vec<DoctorCheck> {
-    let Ok(manifest) = context::manifest(global) else {
+    let Ok(manifest) = context::unreviewed_manifest(global) else {
         return Vec::new();
     };
     let listed =
@@ -369,7 +369,7 @@ async fn rules(global: &Global) -> Vec<DoctorCheck> {
         .into_iter()
         .map(|problem| DoctorCheck {
             what: RULES,
-            good: problem.is_fatal.then_some(false),
+            good: problem.is_fatal().then_some(false),
             found: problem.to_string(),
             help: None,
         });
@@ -471,7 +471,7 @@ fn shared_ledger(global: &Global) -> Vec<DoctorCheck> {
 
 /// What the ledger says about the witnesses of the manifest. This sends them nothing.
 fn witnesses(global: &Global) -> Vec<DoctorCheck> {
-    let sections = context::manifest(global).map(|manifest| manifest.witness);
+    let sections = context::unreviewed_manifest(global).map(|manifest| manifest.witness);
     let sections = sections.unwrap_or_default();
     let Some(Ok(reader)) = sections.keys().next().map(|_| context::reader(global)) else {
         return Vec::new();

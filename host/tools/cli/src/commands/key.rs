@@ -251,7 +251,7 @@ pub(crate) async fn restore(global: &Global, args: RestoreArgs) -> anyhow::Resul
         print_note!(
             "records after this backup are lost, including revocations and erasures: check `manes key` and `manes token list`, and repeat `manes forget`"
         );
-        if context::manifest(global).is_ok_and(|manifest| !manifest.witness.is_empty()) {
+        if context::unreviewed_manifest(global).is_ok_and(|manifest| !manifest.witness.is_empty()) {
             print_note!(
                 "witnesses that have seen those records will refuse this ledger; see \"After a restore\" in docs/witnesses.md"
             );

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// Serves the client at standard input and output.
 pub(crate) async fn mcp(global: &Global) -> anyhow::Result<CommandExit> {
-    let sections = context::manifest(global)?.expose;
+    let sections = context::manifest_of_host(global)?.expose;
     if sections.is_empty() {
         return Err(usage(
             "the manifest offers no tools; add a section [expose.NAME] with `topic` and `description`",

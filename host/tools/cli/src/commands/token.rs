@@ -62,7 +62,7 @@ async fn create(global: &Global, args: TokenCreateArgs) -> anyhow::Result<()> {
         Some((running, _)) => running,
         None => {
             // This can be the first command of a project.
-            crate::build::refresh(&context::manifest(global)?).await?;
+            crate::build::refresh(&context::manifest_of_host(global)?).await?;
             HostClient::idle(global).await?
         }
     };

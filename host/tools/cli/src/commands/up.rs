@@ -54,7 +54,7 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
     if args.wait {
         shared::wait_for_server(global).await?;
     }
-    let manifest = context::manifest(global)?;
+    let manifest = context::manifest_of_host(global)?;
     manes_nats::sections::check(paths::shared_ledger(global)?.as_ref(), &manifest)
         .map_err(usage)?;
     if args.watch {

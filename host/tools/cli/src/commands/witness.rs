@@ -44,7 +44,7 @@ pub(crate) fn witness(global: &Global) -> anyhow::Result<CommandExit> {
 
 /// Reminds of the witnesses after a change of the keys.
 pub(super) fn note_new_keys(global: &Global) {
-    if context::manifest(global).is_ok_and(|manifest| !manifest.witness.is_empty()) {
+    if context::unreviewed_manifest(global).is_ok_and(|manifest| !manifest.witness.is_empty()) {
         print_note!(
             "the keys have changed, so send the output of `manes witness` to the operator of each witness"
         );
@@ -53,7 +53,7 @@ pub(super) fn note_new_keys(global: &Global) {
 
 /// Names the witnesses of the manifest whose cosignatures in a file do not cover the block at `place`.
 pub(super) fn note_missing(global: &Global, witnessed: &[Witnessed], place: u64) {
-    let sections = context::manifest(global).map(|manifest| manifest.witness);
+    let sections = context::unreviewed_manifest(global).map(|manifest| manifest.witness);
     for (name, section) in sections.unwrap_or_default() {
         let covers = |Witnessed { note, .. }: &Witnessed| {
             checkpoint::parse(note).is_ok_and(|(_, head)| head.size > place)

@@ -41,7 +41,7 @@ pub(crate) fn end(call: &CallView) -> Option<(&str, Result<&str, &str>)> {
     Some((steps.find_map(|step| name.strip_suffix(step))?, result))
 }
 
-/// The warning of a list of tools that lacks a granted one.
+/// The note in a record of 0.6 or earlier that a list of tools lacked a granted one.
 pub(crate) fn missing(call: &CallView) -> Option<&str> {
     let is_list = call.function.starts_with("manes:tools/tools") && tool(call).is_none();
     let notes = call.notes.as_ref().filter(|_| is_list)?;

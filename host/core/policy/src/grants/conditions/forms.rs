@@ -169,5 +169,6 @@ impl Conditions {
         for condition in self.all.iter_mut().filter(is_meant) {
             condition.form = form.clone();
         }
+        self.widen(|own| own == path && form.place().is_some());
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Check, Comparison, Condition, Conditions, Constant};
 use crate::grants::evidence::EvidenceSource;
-use crate::wildcard::overlap;
+use crate::wildcard::{narrow, overlap};
 use serde_json::Value as Json;
 
 impl Conditions {
@@ -144,7 +144,7 @@ impl Conditions {
             .find_map(|condition| match &condition.check {
                 Check::OneOf(all)
                     if let [one] = all.as_slice()
-                        && !one.is_narrow
+                        && !one.is_like
                         && one.text.contains(',') =>
                 {
                     Some(one)
@@ -156,13 +156,27 @@ impl Conditions {
         odd.map(|constant| constant.text.as_str())
     }
 
-    /// The values with a `*`, each with the path of its argument, and whether it follows `like`.
+    /// The values with a `*`, each with the path of its argument, and whether that `*` is narrow.
     pub(in crate::grants) fn patterns(&self) -> impl Iterator<Item = (&[String], &str, bool)> {
         self.all.iter().flat_map(|condition| {
             let all = condition.choices().into_iter().flatten();
-            all.filter(|one| one.text.contains('*'))
-                .map(|one| (condition.path.as_slice(), one.text.as_str(), one.is_narrow))
+            all.filter(|one| one.text.contains('*')).map(|one| {
+                (
+                    condition.path.as_slice(),
+                    one.text.as_str(),
+                    one.is_narrow(),
+                )
+            })
         })
+    }
+
+    /// The name of a flag that counts as true if it is missing, as in `dry_run? = true`, unless a further condition narrows that.
+    pub(in crate::grants) fn optional_flag(&self) -> Option<String> {
+        let [only] = self.all.as_slice() else {
+            return None;
+        };
+        let is_true = matches!(only.choices()?, [one] if one.text == "true");
+        (only.is_optional && is_true).then(|| only.path.join("."))
     }
 
     /// The paths of the arguments with `?`, or of those without it.
@@ -255,11 +269,13 @@ impl Constant {
     }
 
     fn includes(&self, other: &Self) -> bool {
-        self == other
-            || (self.is_text()
-                && other.is_text()
-                && !(self.is_narrow && other.text.contains('*'))
-                && self.matches(&other.text))
+        if !self.is_text() || !other.is_text() {
+            return (&self.text, self.is_quoted) == (&other.text, other.is_quoted);
+        }
+        match self.is_narrow() && other.text.contains('*') {
+            true => other.is_narrow() && narrow::includes(&self.text, &other.text),
+            false => self.matches(&other.text),
+        }
     }
 
     fn differs_from(&self, other: &Self) -> bool {

@@ -8,24 +8,6 @@ use crate::wildcard::matches_text;
 use serde_json::Value as Json;
 
 impl Conditions {
-    /// The reason why a text meets `*@example.com` only in appearance: the wildcard covers a further address.
-    pub(in crate::grants) fn hidden_address(&self, arguments: &Json) -> Option<String> {
-        let is_list = |argument: &Argument<'_>| matches!(argument, Argument::Value(Json::String(text)) if text.matches('@').count() > 1);
-        let mut on_addresses = self.all.iter().filter(|condition| {
-            condition
-                .choices()
-                .into_iter()
-                .flatten()
-                .any(|one| one.text.contains('@') && one.text.contains('*'))
-        });
-        let fooled = on_addresses
-            .find(|condition| values(arguments, &condition.path).iter().any(is_list))?;
-        Some(format!(
-            "{} contains several addresses in one text",
-            fooled.path.join(".")
-        ))
-    }
-
     /// Why it is unclear whether conditions fail for `value`. `None` if one of them clearly fails, as it does for an empty list and
     /// for a path whose first part `value` lacks.
     #[must_use]

@@ -30,7 +30,7 @@ impl HttpGrant {
     /// Whether this grant covers every request of another one.
     pub(in crate::grants) fn includes(&self, other: &Self) -> bool {
         (self.method.is_none() || self.method == other.method)
-            && (self.scheme.is_none() || self.scheme == other.scheme)
+            && (self.allowed_scheme()).is_none_or(|own| other.allowed_scheme() == Some(own))
             && self.hosts.includes(&other.hosts)
             && (self.port == other.port
                 || self.port.or(other.usual_port()) == other.port.or(other.usual_port()))
@@ -63,6 +63,19 @@ impl HttpGrant {
             part.path = may_be_under(&self.path, &grant.path).then(|| self.path.clone())?;
         }
         Some(part)
+    }
+
+    /// The requests of this grant to a server, if they can write, and can reach each of its paths.
+    pub(in crate::grants) fn writes_to_all_of(&self, server: &Self) -> Option<Self> {
+        let only_reads = matches!(self.method.as_deref(), Some("GET" | "HEAD" | "OPTIONS"));
+        let has_port = |one: &Self| one.port.or(one.usual_port()).unwrap_or(443);
+        let reaches = self.hosts.includes(&server.hosts)
+            && has_port(self) == has_port(server)
+            && may_be_under(&server.path, &self.path);
+        (reaches && !only_reads).then(|| Self {
+            method: self.method.clone(),
+            ..server.clone()
+        })
     }
 
     /// The address in a form that all spellings of a restriction share. Stored hashes depend on it.

@@ -4,17 +4,20 @@
 //! |---|---|
 //! | `void` | Does another line cancel this one? |
 //! | `names` | Do the tools and arguments in the rules exist? |
-//! | `wildcards` | Does a `*` allow more than it seems to? |
+//! | `wildcards` | Does an allowed value mean what it seems to? |
+//! | `routes` | Can the agent make a limited call in another way? |
 //! | `access` | What runs freely, what asks whom, and what is denied? |
 //! | `widening` | What does a new version allow that the old one did not? |
 
 mod access;
 mod names;
+mod routes;
 mod void;
 mod widening;
 mod wildcards;
 
 pub use access::{Access, Policy};
+pub use routes::PROVIDER;
 
 use super::conditional::ConditionalGrant;
 use super::conditions::Conditions;
@@ -51,9 +54,7 @@ pub enum ProblemKind {
     Void,
     /// The rule has an effect, but not the one that it suggests.
     Misleading,
-    /// A restriction names something that does not exist, so the calls that it means are not restricted.
-    Misspelt,
-    /// The rule may be meant as it is, so `strict_rules` accepts it.
+    /// The rule may be meant as it is, and lets no call pass that it seems to stop. Only such a rule is accepted.
     Doubtful,
 }
 
@@ -94,7 +95,18 @@ impl Grants {
         let mut problems = names::check(&lines, restrict, catalog);
         let void = void::with_restrictions(&lines, restrict);
         let is_new = |void: &Problem| problems.iter().all(|named| named.rule != void.rule);
-        let void = Vec::from_iter(void.into_iter().filter(is_new));
+        let mut void = Vec::from_iter(void.into_iter().filter(is_new));
+        // The server knows the name of such a tool, and the line holds for agents that are loaded later.
+        let is_reached =
+            |line: &Restriction| lines.iter().any(|own| line.target.overlaps(&own.target));
+        for line in restrict
+            .iter()
+            .filter(|line| line.tool().is_some() && !is_reached(line))
+        {
+            for problem in void.iter_mut().filter(|one| one.rule == line.to_string()) {
+                problem.kind = ProblemKind::Doubtful;
+            }
+        }
         problems.extend(void);
         problems.extend(wildcards::check(&[], restrict));
         problems.retain(|problem| problem.key == RESTRICT);
@@ -223,7 +235,7 @@ pub fn sum_problem(budget: &Budget, catalog: &Catalog) -> Option<Problem> {
     let check = |schema| names::check_argument(schema, &path, &limit).err();
     let slip = schemas.into_iter().find_map(check)?;
     Some(Problem {
-        kind: ProblemKind::Misspelt,
+        kind: ProblemKind::Misleading,
         key: "budget",
         rule: budget.to_string(),
         fault: match target.contains('*') {

@@ -97,7 +97,7 @@ pub(super) fn check(
             restriction.once(),
             catalog,
         ) {
-            Err(slip) => (ProblemKind::Misspelt, slip),
+            Err(slip) => (ProblemKind::Misleading, slip),
             Ok(()) => (
                 ProblemKind::Misleading,
                 bystander(restriction, &conditions, lines, restrictions, catalog)?,

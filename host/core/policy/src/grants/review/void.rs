@@ -264,7 +264,7 @@ fn idle(restriction: &Restriction, lines: &[Line], all: &[Restriction]) -> Optio
         let (kind, correction) = match target {
             Target::Tool(_) => (ProblemKind::Void, correction),
             _ => (
-                ProblemKind::Misspelt,
+                ProblemKind::Misleading,
                 format!(
                     "{correction}; the calls of a tool are restricted under the name of that tool"
                 ),

@@ -1,70 +1,60 @@
-//! Finds a `*` in an allowed value that also covers another host or a further command.
+//! Finds allowed values and addresses that can match nothing, or that exempt far more than they seem to.
 
 use super::{Line, Problem, ProblemKind};
 use crate::grants::conditions::Conditions;
 use crate::grants::restriction::{RESTRICT, Restriction};
-use crate::wildcard::{address, names_domain};
-
-/// The words by which the name of an argument says what it contains.
-const ADDRESSES: [&str; 4] = ["url", "uri", "link", "endpoint"];
-const COMMANDS: [&str; 6] = ["command", "cmd", "script", "shell", "sql", "statement"];
+use crate::grants::target::Target;
+use crate::wildcard::narrow;
 
 pub(super) fn check(lines: &[Line], restrictions: &[Restriction]) -> Vec<Problem> {
-    let problem = |key, rule, (fault, correction)| Problem {
-        kind: ProblemKind::Doubtful,
-        key,
-        rule,
-        fault,
-        correction,
-    };
-    // A person still sees each call that a grant with `ask` allows.
-    let of_grants = lines.iter().filter(|line| !line.asks()).filter_map(|line| {
-        let found = first_leak(&line.conditions)?;
-        Some(problem(line.target.key(), line.text.clone(), found))
+    let of_grants = lines.iter().filter_map(|line| {
+        let (fault, correction) = open_host(&line.conditions).or_else(|| plain_port(line))?;
+        Some(line.problem(ProblemKind::Misleading, fault, correction))
     });
     let of_restrictions = restrictions.iter().filter_map(|line| {
-        let found = first_leak(line.unless.as_ref()?)?;
-        Some(problem(RESTRICT, line.to_string(), found))
+        let unless = line.unless.as_ref()?;
+        let (fault, correction) = open_host(unless).or_else(|| {
+            let flag = unless
+                .optional_flag()
+                .filter(|_| line.approval().is_some())?;
+            let fault = format!("asks about no call that leaves out {flag}");
+            Some((
+                fault,
+                format!("write `unless {flag} = true`, without the `?`"),
+            ))
+        })?;
+        Some(Problem {
+            kind: ProblemKind::Misleading,
+            key: RESTRICT,
+            rule: line.to_string(),
+            fault,
+            correction,
+        })
     });
     of_grants.chain(of_restrictions).collect()
 }
 
-/// The fault of a pattern, with its correction.
-fn first_leak(conditions: &Conditions) -> Option<(String, String)> {
-    conditions.patterns().find_map(|(path, pattern, is_narrow)| {
-        let name = path.join(".");
-        let last = path.last()?.to_lowercase();
-        let is_named = |words: &[&str]| {
-            let singular = last.trim_end_matches('s');
-            words.iter().any(|word| singular.ends_with(word))
-        };
-        let safe = match pattern.contains('\'') {
-            true => format!("write {name} like \"{pattern}\""),
-            false => format!("write {name} like '{pattern}'"),
-        };
-        let other_host =
-            || format!("also allows other hosts, because a `*` in {pattern} can cover a `/`");
-        let general = || format!("write the whole host, as in {name} like https://*.example.com/*");
-        match address(pattern) {
-            // Without a scheme, `like` does not know where the host ends.
-            found if is_narrow && (found.is_some() || !is_named(&ADDRESSES)) => None,
-            Some([scheme, host, _]) if scheme.contains('*') || host.contains('*') => {
-                // `https://*` plainly means every host.
-                let correction = if names_domain(host) { safe } else { general() };
-                (host != "*").then(|| (other_host(), correction))
-            }
-            _ if pattern.chars().all(|c| c == '*') => None,
-            None if is_named(&ADDRESSES) => {
-                let host = pattern.split('/').next()?;
-                (host.contains('*') && host.contains('.')).then(|| (other_host(), general()))
-            }
-            None if is_named(&COMMANDS) || pattern.to_lowercase().starts_with("select ") => Some((
-                format!(
-                    "also allows a further command, because a `*` in {pattern} covers `;` and `&&`"
-                ),
-                safe,
-            )),
-            _ => None,
-        }
-    })
+/// The fault and the correction of a pattern whose `*` would have to cover other domains.
+fn open_host(conditions: &Conditions) -> Option<(String, String)> {
+    let (_, pattern, _) = conditions
+        .patterns()
+        .find(|(_, pattern, is_narrow)| *is_narrow && !narrow::is_usable(pattern))?;
+    Some((
+        format!("has a `*` in the host of {pattern}, which would cover the domains of strangers"),
+        "list each domain with `in`, and write `*.` only for its subdomains, as in *.example.com"
+            .to_owned(),
+    ))
+}
+
+fn plain_port(line: &Line) -> Option<(String, String)> {
+    let Target::Request(request) = &line.target else {
+        return None;
+    };
+    let plain = request
+        .with_plain_scheme()
+        .filter(|_| request.port() == Some(80))?;
+    Some((
+        "allows only HTTPS, because it has no scheme".to_owned(),
+        format!("write `{plain}`"),
+    ))
 }

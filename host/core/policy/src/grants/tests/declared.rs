@@ -243,7 +243,7 @@ fn a_sum_takes_only_clear_amounts() {
 }
 
 #[test]
-fn the_correction_of_a_wide_wildcard_closes_the_gap() {
+fn a_wildcard_that_allows_something_is_narrow() {
     for (name, pattern, harmless, harmful) in [
         (
             "url",
@@ -258,27 +258,38 @@ fn the_correction_of_a_wide_wildcard_closes_the_gap() {
             "npm test && git push",
         ),
     ] {
-        let line = format!("bank/pay only if {name} = '{pattern}'");
-        assert_eq!(under(&line, json!({ name: harmful })), "runs");
-        let [problem] = &*restricted(&line).problems(&catalog()) else {
-            panic!("{line} has one problem")
-        };
-        assert_eq!(problem.kind, ProblemKind::Doubtful);
-        let safe = problem.correction.replace("write", "bank/pay only if");
-        assert_eq!(under(&safe, json!({ name: harmless })), "runs");
-        assert_eq!(under(&safe, json!({ name: harmful })), "denied");
-        assert_eq!(restricted(&safe).problems(&catalog()), []);
+        for word in ["=", "in", "like"] {
+            let line = format!("bank/pay only if {name} {word} '{pattern}'");
+            assert_eq!(under(&line, json!({ name: harmless })), "runs");
+            assert_eq!(under(&line, json!({ name: harmful })), "denied");
+            assert_eq!(restricted(&line).problems(&catalog()), []);
+        }
     }
-    for (condition, warns) in [
-        ("only if url = https://example.com*", true),
-        ("only if url = *.example.com/*", true),
-        ("only if url like *.example.com/*", true),
+    assert_eq!(
+        under(
+            "bank/pay never if command = 'git push*'",
+            json!({ "command": "git push; ls" })
+        ),
+        "denied"
+    );
+    assert_eq!(
+        under(
+            "bank/pay only if command = *",
+            json!({ "command": "Why not?" })
+        ),
+        "runs"
+    );
+    for (condition, is_refused) in [
+        ("only if url = https://*example.com/*", true),
+        ("only if url like https://example.*", true),
+        ("only if url = https://example.com*", false),
+        ("only if url = *.example.com/*", false),
         ("only if url = https://example.com/*", false),
         ("only if url = https://*", false),
         ("never if command = 'git push*'", false),
         ("only if cc = 'Re: *'", false),
     ] {
         let problems = restricted(&format!("bank/pay {condition}")).problems(&catalog());
-        assert_eq!(!problems.is_empty(), warns, "{condition}");
+        assert_eq!(!problems.is_empty(), is_refused, "{condition}");
     }
 }

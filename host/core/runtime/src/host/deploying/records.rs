@@ -336,7 +336,13 @@ impl DeploymentPlan {
         ApplyOutcome {
             removed,
             changed: kept,
-            waiting: self.dependencies.waits.keys().cloned().collect(),
+            waiting: {
+                let held = self.agents.iter().filter(|agent| agent.hold.is_some());
+                let all = held
+                    .map(|agent| &agent.name)
+                    .chain(self.dependencies.waits.keys());
+                BTreeSet::from_iter(all.cloned()).into_iter().collect()
+            },
             settings: Vec::new(),
         }
     }

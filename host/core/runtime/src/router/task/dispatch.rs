@@ -12,7 +12,7 @@ use crate::router::closing::{self, RESUMES_MAX};
 use crate::router::command::RouterError;
 use crate::router::placement::AttemptPlace;
 use crate::workers::{AttemptId, Ticket};
-use manes_engine::deploy::Deployment;
+use manes_engine::deploy::{Deployment, Hold};
 use manes_engine::journal::SharedState;
 use manes_engine::scheduling::slots::{AttemptSlot, Shortage};
 use manes_format::ids::ActivationId;
@@ -77,9 +77,11 @@ impl Router {
                     self.state.mark_busy(&name);
                     break;
                 };
-                let Some(next) = self.state.pop(&name) else {
-                    break;
+                let next = match deployment.hold {
+                    None => self.state.pop(&name),
+                    Some(_) => self.state.pop_begun(&name),
                 };
+                let Some(next) = next else { break };
                 closed.extend(self.begin(&name, next, deployment, place)?);
             }
         }
@@ -143,8 +145,22 @@ impl Router {
             .state
             .agents
             .get(name)
-            .filter(|agent| agent.has_work())?;
+            .filter(|agent| agent.has_work() && !self.is_stopped(name))?;
         self.prepared.get(&agent.deployment).cloned()
+    }
+
+    pub(super) fn hold_of(&self, name: &str) -> Option<&Hold> {
+        let agent = self
+            .state
+            .agents
+            .get(name)
+            .filter(|agent| agent.is_active)?;
+        self.prepared.get(&agent.deployment)?.hold.as_ref()
+    }
+
+    /// True if not even the open attempts of an agent may go on.
+    fn is_stopped(&self, name: &str) -> bool {
+        self.hold_of(name).is_some_and(|hold| !hold.lets_finish)
     }
 
     /// The reason why this host has no room for another attempt of the agent.
@@ -236,7 +252,9 @@ impl Router {
             match work.map(|work| work.start) {
                 // There may be thousands, so they wait in the queue like new work.
                 Some(Some(_))
-                    if self.hands_over || self.slots.shortage(&agent, None, u32::MAX).is_some() =>
+                    if self.hands_over
+                        || self.is_stopped(&agent)
+                        || self.slots.shortage(&agent, None, u32::MAX).is_some() =>
                 {
                     self.state.continue_later(&activation)
                 }

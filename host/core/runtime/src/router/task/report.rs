@@ -34,7 +34,12 @@ impl Router {
                     }
                 });
             agent.waits.splice(..0, waits);
-            agent.held_back = self.held_back(&agent.name);
+            let hold = self.hold_of(&agent.name);
+            if hold.is_some() && agent.state == "ready" {
+                agent.state = "waiting".into();
+            }
+            let held = hold.map(|hold| hold.why.clone());
+            agent.held_back = held.or_else(|| self.held_back(&agent.name));
         }
         agents
     }

@@ -93,6 +93,17 @@ impl DeploymentFactory {
         Ok(last.insert(Arc::new(read?)).clone())
     }
 
+    /// The lines of the active version that cannot do what they say, as far as that shows without its servers.
+    pub(super) fn void_lines(&self) -> Option<String> {
+        // A version that this host cannot read is among its refusals.
+        let manifest = self
+            .recorded
+            .project()
+            .ok()?
+            .and_then(|_| self.manifest().ok())?;
+        manifest.check_rules(&Default::default()).err()
+    }
+
     /// Creates the deployment of an agent, or returns why this host cannot run it.
     pub(super) async fn create(
         &self,

@@ -9,7 +9,7 @@ use manes_engine::content::native;
 use manes_engine::recorded::bodies::REFUSED;
 use manes_format::ids::FlowId;
 use manes_runtime::manifest::{AgentSection, Manifest};
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
 /// The most lines that are shown for a flow.
 const LINES_MAX: usize = 40;
@@ -35,7 +35,6 @@ pub(crate) async fn print(global: &Global, host: &HostClient, flow: FlowId) {
             let log = attempts.flat_map(|attempt| complaints(attempt, with_errors));
             let lines = shortened(log).into_iter();
             lines
-                .chain(missing_tools(&flow.activations))
                 .chain(failed_tools(&flow.activations))
                 .for_each(|line| print_note!("{line}"));
             if let Some(manifest) = manifest.as_ref().filter(|_| !global.json) {
@@ -54,14 +53,6 @@ fn shortened(lines: impl Iterator<Item = String>) -> Vec<String> {
         lines.splice(LINES_MAX / 2..LINES_MAX / 2 + skipped, [note]);
     }
     lines
-}
-
-fn missing_tools(attempts: &[ActivationView]) -> BTreeSet<String> {
-    let of_attempt = |attempt: &ActivationView| {
-        let warning = attempt.calls.iter().find_map(render::tools::missing)?;
-        Some(format!("{}: {}", attempt.agent, render::plain(warning)))
-    };
-    attempts.iter().filter_map(of_attempt).collect()
 }
 
 /// Names each tool whose last call by an agent has failed. Failed attempts, denials and refusals are reported with the results.

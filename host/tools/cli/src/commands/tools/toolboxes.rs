@@ -39,7 +39,7 @@ pub(super) async fn list(
         let bytes = std::fs::read(&path)
             .map_err(|error| usage(format!("failed to read {}: {error}", path.display())))?;
         let component = CompiledComponent::new(&wasm, &bytes)?;
-        catalog::add_interfaces(interfaces, &component.exports);
+        catalog::add_interfaces(interfaces, name, &component.exports);
         let server = if section.kind() == snippet::SERVER {
             snippet::SERVER
         } else {

@@ -26,7 +26,7 @@ pub(super) fn check(global: &Global, args: &UpArgs) -> anyhow::Result<()> {
             "only a shared ledger can have partitions; name one with --ledger nats://HOST/NAME",
         ));
     }
-    if own.number > 0 && own.number >= context::manifest(global)?.partitions.unwrap_or(1) {
+    if own.number > 0 && own.number >= context::manifest_of_host(global)?.partitions.unwrap_or(1) {
         return Err(usage(format!(
             "there is no partition {}: they count from 0, and `partitions` in the manifest is {}",
             own.number, own.count
@@ -36,7 +36,7 @@ pub(super) fn check(global: &Global, args: &UpArgs) -> anyhow::Result<()> {
     if own.number > 0
         && let Ok(Some(first)) = service::on_server(&service::part(global, 0))
     {
-        context::manifest(global)?
+        context::manifest_of_host(global)?
             .for_partition(first)
             .map_err(usage)?;
     }

@@ -39,7 +39,7 @@ impl Process {
     /// Opens the ports. Requests wait there until a host leads.
     pub(super) async fn open(global: &Global, args: &UpArgs) -> anyhow::Result<Self> {
         let door = front_door::options(&args.door)?;
-        front_door::check(&args.door, &context::manifest(global)?)?;
+        front_door::check(&args.door, &context::manifest_of_host(global)?)?;
         let wasm = context::wasm()?;
         let (is_shared, outcomes) = (
             paths::shared_ledger(global)?.is_some(),

@@ -1,0 +1,128 @@
+//! Finds a limit on a tool or a function that the agent can avoid, because another grant reaches the same code.
+
+use super::{Line, Problem, ProblemKind, names};
+use crate::function::unversioned;
+use crate::grants::http::HttpGrant;
+use crate::grants::outline::Catalog;
+use crate::grants::restriction::{RESTRICT, Restriction};
+use crate::grants::set::Grants;
+use crate::grants::target::Target;
+use crate::toml::quoted;
+
+/// The keyword in the schema of a typed function that names its capability.
+pub const PROVIDER: &str = "provider";
+
+/// A restriction, or a grant with conditions.
+struct Limit<'a> {
+    key: &'static str,
+    text: String,
+    target: &'a Target,
+}
+
+impl Grants {
+    /// The limits that a second grant avoids. `shared` has the restrictions for all agents, and `address_of` returns the requests
+    /// that reach a server of tools.
+    #[must_use]
+    pub fn second_routes(
+        &self,
+        shared: &[Restriction],
+        catalog: &Catalog,
+        address_of: impl Fn(&str) -> Option<HttpGrant>,
+    ) -> Vec<Problem> {
+        if self.http.is_empty() && self.capabilities.is_empty() {
+            return Vec::new();
+        }
+        let lines = self.lines();
+        let further = shared.iter().filter(|line| !self.restrict.contains(line));
+        let restrictions = self.restrictions().chain(further).map(|line| Limit {
+            key: RESTRICT,
+            text: line.to_string(),
+            target: &line.target,
+        });
+        let conditional = lines
+            .iter()
+            .filter(|line| !line.is_plain())
+            .map(|line| Limit {
+                key: line.target.key(),
+                text: line.text.clone(),
+                target: &line.target,
+            });
+        let limits = Vec::from_iter(restrictions.chain(conditional));
+        // The grant that allows these calls, unless the owner has written a limit for them too.
+        let open = |calls: &Target| {
+            let is_limited = limits.iter().any(|limit| limit.target.overlaps(calls));
+            let allows = |line: &&Line| match calls {
+                // A grant of every tool does not make tools of a capability's functions.
+                Target::Tool(_) => !line.text.starts_with('*') && line.target.includes(calls),
+                _ => calls.overlaps(&line.target),
+            };
+            lines.iter().find(allows).filter(|_| !is_limited)
+        };
+        let problem = |limit: &Limit<'_>| {
+            let server = names::place(limit.target)?.0;
+            let requests = address_of(server).into_iter().flat_map(|server| {
+                let whole = self
+                    .http
+                    .iter()
+                    .filter_map(move |own| own.writes_to_all_of(&server));
+                whole.map(Target::Request)
+            });
+            let (calls, grant) = (twins(limit.target, catalog).into_iter().chain(requests))
+                .find_map(|calls| Some((calls.clone(), open(&calls)?)))?;
+            Some(Problem {
+                kind: ProblemKind::Misleading,
+                key: limit.key,
+                rule: limit.text.clone(),
+                fault: format!(
+                    "does not hold for `{}`, which reaches the same service",
+                    grant.text
+                ),
+                correction: format!(
+                    "narrow that grant, or restrict its calls too, as in {RESTRICT} = [{}]",
+                    quoted(&format!("{calls} ask"))
+                ),
+            })
+        };
+        limits.iter().filter_map(problem).collect()
+    }
+}
+
+impl Line {
+    fn is_plain(&self) -> bool {
+        self.conditions.is_empty() && self.once.is_none()
+    }
+}
+
+/// A function of a capability can also be its tool. Returns the other form of each one that a target covers.
+fn twins(target: &Target, catalog: &Catalog) -> Vec<Target> {
+    let mut found = Vec::new();
+    for (interface, functions) in catalog.iter().filter(|(id, _)| id.contains(':')) {
+        let short = unversioned(interface)
+            .rsplit('/')
+            .next()
+            .unwrap_or(interface);
+        for (name, schema) in functions.iter() {
+            let Some(server) = schema.get(PROVIDER).and_then(|name| name.as_str()) else {
+                continue;
+            };
+            let tools = [name.clone(), format!("{short}_{name}")].into_iter();
+            let is_offered = |tool: &String| {
+                catalog
+                    .get(server)
+                    .is_some_and(|all| all.contains_key(tool))
+            };
+            for tool in tools.filter(is_offered) {
+                let (tool, function) = (
+                    Target::in_catalog(server, &tool),
+                    Target::in_catalog(interface, name),
+                );
+                if target.overlaps(&tool) {
+                    found.push(function);
+                } else if target.overlaps(&function) {
+                    found.push(tool);
+                }
+            }
+        }
+    }
+    found
+}
