@@ -333,3 +333,30 @@ fn a_budget_shows_the_reservation_of_a_running_call() {
     until_type(&mut stream, "end");
     assert_eq!(percent(), Some(0));
 }
+
+#[test]
+fn a_client_of_http_1_0_sees_that_a_killed_host_has_broken_its_stream() {
+    use std::io::{ErrorKind, Read as _};
+
+    let never = Counter::default();
+    let model = Mock::new(move |request| match request.number {
+        0 => Reply::say("Whole."),
+        _ => Reply::say_slowly(["Half", " of it."], &never, 1),
+    });
+    let desk = clerk(&[&model.section("")]);
+    let (up, app) = start(&desk);
+    let messages = json!([{ "role": "user", "content": "Hi" }]);
+    let body = json!({ "model": "clerk", "stream": true, "messages": messages });
+    assert!(
+        app.post("/v1/chat/completions", &body)
+            .text()
+            .contains("[DONE]")
+    );
+    let mut stream = app.begin("POST /v1/chat/completions", &[], &body.to_string());
+    stream.read_exact(&mut [0; 12]).unwrap();
+    up.kill();
+    let end = stream
+        .read_to_end(&mut Vec::new())
+        .map_err(|error| error.kind());
+    assert_eq!(end, Err(ErrorKind::ConnectionReset));
+}

@@ -7,6 +7,7 @@
 //! | `gateway` | which host answers, and whether this one is ready |
 //! | `forward` | a request on its way to another host |
 //! | `request` | one request: its token, and its way to the routes |
+//! | `reset` | the end of a broken answer over HTTP/1.0 |
 //! | `limits` | the rate, the open requests and the bodies of each client |
 //!
 //! The routes are those of the Unix socket. Each of them says which tokens it admits.
@@ -16,6 +17,7 @@ mod gateway;
 pub(crate) mod limits;
 mod places;
 mod request;
+mod reset;
 mod sign_in;
 mod tls;
 
@@ -36,11 +38,13 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use manes_engine::scheduling::quota::Quota;
 use manes_runtime::manifest::Manifest;
 use places::{Place, Places};
+use reset::Resetting;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -153,6 +157,7 @@ impl FrontDoor {
                             place,
                             stopping: stopping.child_token(),
                             is_secure: self.tls.is_some(),
+                            lacks_chunks: Arc::default(),
                         };
                         clients.spawn(
                             connection
@@ -202,11 +207,14 @@ struct Connection {
     place: Arc<Place>,
     stopping: CancellationToken,
     is_secure: bool,
+    /// True once a request of HTTP/1.0 has arrived.
+    lacks_chunks: Arc<AtomicBool>,
 }
 
 impl Connection {
     async fn serve(self, stream: TcpStream, tls: Option<TlsAcceptor>) {
         let has_greeted = CancellationToken::new();
+        let stream = Resetting::new(stream, self.lacks_chunks.clone());
         let stream = ReadingClient::new(stream, UNREAD);
         let served = async {
             match tls {
@@ -238,6 +246,7 @@ impl Connection {
                 .insert("x-forwarded-proto", http::HeaderValue::from_static("https"));
         }
         if request.version() < http::Version::HTTP_11 {
+            self.lacks_chunks.store(true, Ordering::Relaxed);
             // Hosts pass a request on in another version.
             let mark = http::HeaderValue::from_static("true");
             request
