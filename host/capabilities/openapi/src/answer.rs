@@ -19,6 +19,8 @@ const PRIVATE: &str =
     "*cookie* *auth* *session* *secret* *jwt* *password* *access* *refresh* *api-key";
 /// These are credentials too, unless they name a page.
 const TOKENS: &str = "*token *key";
+/// Arguments with which a caller shows that it knows of pages.
+const PAGING: &str = "*page* *limit* *offset* *cursor* *token *marker *size *skip top $top count max* first last after before start*";
 /// The room for all headers of an answer.
 const BYTES_MAX: usize = 16 << 10;
 const TOO_LONG: &str = "(left out, because it is too long)";
@@ -99,6 +101,31 @@ impl AnswerHeaders {
         self.listed.as_ref()?;
         let (name, _) = headers.iter().find(|(_, text)| text == TOO_LONG)?;
         Some(Loss::new(format!("the header {name} is too long")))
+    }
+
+    /// A loss if code would take the first page of a list for the whole: only a header names the next page, the body has no
+    /// field that could, and no argument has asked for a page.
+    pub(crate) fn further_pages(
+        &self,
+        arguments: &Json,
+        headers: &[(String, String)],
+        body: &str,
+    ) -> Option<Loss> {
+        let names_next = |(name, text): &(String, String)| {
+            let text = text.to_ascii_lowercase().replace(['"', ' '], "");
+            name == "link" && text.contains(";rel=next")
+        };
+        let mut given = arguments.as_object().into_iter().flat_map(Map::keys);
+        let is_partial = self.listed.is_none()
+            && headers.iter().any(names_next)
+            && !body.trim_start().starts_with('{')
+            && !given.any(|name| is_among(PAGING, &name.to_ascii_lowercase()));
+        is_partial.then(|| {
+            Loss::new(
+                "it is only the first page of a list; ask for a page, or write answer_headers = [\"Link\"] into the API's section \
+                 to get the next page's address, or answer_headers = [] if one page is enough",
+            )
+        })
     }
 
     /// The result of a call. Code may parse the text, so it gets headers only if the section asks for them.

@@ -254,7 +254,11 @@ impl Client {
             };
             let loss = is_replaced
                 .then(|| Loss::new(INVALID_BYTES))
-                .or_else(|| self.answers.loss(&headers));
+                .or_else(|| self.answers.loss(&headers))
+                .or_else(|| {
+                    let loss = self.answers.further_pages(&call.arguments, &headers, &text);
+                    loss.filter(|_| call.key.is_none() && !call.is_for_model)
+                });
             return Ok((self.answers.output(text, headers, call.is_for_model), loss));
         }
         let (body, _) = self

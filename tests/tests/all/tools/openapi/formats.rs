@@ -133,6 +133,27 @@ fn a_model_reads_the_next_page_and_code_only_if_the_section_says_so() {
 }
 
 #[test]
+fn code_never_takes_the_first_page_for_the_whole_list() {
+    let model = caller();
+    for (body, key, code) in [
+        (json!([1]), "", 3),
+        (json!([1]), "answer_headers = []", 0),
+        (json!([1]), "answer_headers = [\"Link\"]", 0),
+        (json!({ "rows": [1], "next": 2 }), "", 0),
+    ] {
+        let shop = Mock::new(move |_| Reply {
+            headers: "content-type: application/json\r\nlink: <?p=2>; rel=\"next\"\r\n".to_owned(),
+            ..Reply::json(200, body.clone())
+        });
+        let more =
+            format!("{key}\n[workflow.export]\nsteps = [{{ do = \"shop/get_orders_export\" }}]");
+        let desk = desk(&model, &shop, "\"shop/*\"", &more);
+        let ran = manes(&desk, "run export {} --json").exits(code).stdout;
+        assert_eq!(ran.contains("only the first page"), code == 3, "{ran}");
+    }
+}
+
+#[test]
 fn rules_hold_when_the_server_checks_the_arguments() {
     let (model, shop) = (caller(), echo());
     let rules = "\"shop/refund if body.amount? <= 50\", \"shop/orders_get\"";
