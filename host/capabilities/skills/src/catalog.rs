@@ -17,6 +17,8 @@ pub(crate) struct Skill {
 pub(crate) struct Catalog {
     pub(crate) skills: BTreeMap<String, Skill>,
     pub(crate) warnings: Vec<String>,
+    /// What only the author of a skill needs to know.
+    pub(crate) remarks: Vec<String>,
 }
 
 impl Catalog {
@@ -83,6 +85,7 @@ impl Catalog {
             description,
             is_offered,
             flaws,
+            is_cut,
         } = folder
             .text(INSTRUCTIONS.as_ref())
             .and_then(|text| {
@@ -93,7 +96,7 @@ impl Catalog {
             })
             .with_context(|| format!("{file:?}"))?;
         if !is_offered {
-            self.warnings
+            self.remarks
                 .push(format!("{root:?} is left out, because it sets `{OPT_OUT}`"));
             return Ok(());
         }
@@ -104,7 +107,10 @@ impl Catalog {
             );
             return Ok(());
         }
-        self.warnings
+        self.warnings.extend(is_cut.then(|| format!(
+            "{file:?}: its description ends before a #, which begins a comment; put the description in quotes"
+        )));
+        self.remarks
             .extend(flaws.iter().map(|flaw| format!("{file:?}: {flaw}")));
         self.skills.insert(
             name,

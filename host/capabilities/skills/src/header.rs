@@ -26,6 +26,8 @@ pub(crate) struct Header {
     pub(crate) is_offered: bool,
     /// What its author should correct, although the skill works.
     pub(crate) flaws: Vec<String>,
+    /// True if the description ends before a `#` in its line.
+    pub(crate) is_cut: bool,
 }
 
 impl Header {
@@ -71,16 +73,14 @@ impl Header {
                 "its description is longer than {DESCRIPTION_CHARS_MAX} characters"
             ));
         }
-        if written(yaml, "description")
-            .is_some_and(|all| one_line(&all).starts_with(&format!("{description} #")))
-        {
-            flaws.push("its description ends before a #, which begins a comment; put the description in quotes".to_owned());
-        }
+        let is_cut = written(yaml, "description")
+            .is_some_and(|all| one_line(&all).starts_with(&format!("{description} #")));
         Ok(Self {
             name,
             description,
             is_offered,
             flaws,
+            is_cut,
         })
     }
 }

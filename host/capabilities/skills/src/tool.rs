@@ -97,9 +97,8 @@ impl SkillTool {
     }
 
     /// The folders that are left out, and the flaws of skills that still work.
-    #[must_use]
-    pub fn warnings(&self) -> &[String] {
-        &self.catalog.warnings
+    pub fn warnings(&self) -> impl Iterator<Item = &String> {
+        self.catalog.warnings.iter().chain(&self.catalog.remarks)
     }
 
     fn description(&self) -> String {
