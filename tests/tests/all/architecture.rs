@@ -176,6 +176,23 @@ fn only_the_owners_of_the_operating_system_know_which_one_runs() {
     }
 }
 
+/// The empty text would be recorded or hashed in the place of the value. `manes_format::json` and `json!` cannot do that.
+#[test]
+fn no_failed_serialisation_becomes_an_empty_value() {
+    for (path, source) in rust_files(&repository().join("host")) {
+        for call in source.split("serde_json::to_").skip(1) {
+            let mut depth = 0;
+            let after = call.split_once(|c| {
+                depth += i32::from(c == '(') - i32::from(c == ')');
+                c == ')' && depth == 0
+            });
+            let is_emptied = after
+                .is_some_and(|(_, after)| after.trim_start().starts_with(".unwrap_or_default"));
+            assert!(!is_emptied, "{}", path.display());
+        }
+    }
+}
+
 #[test]
 fn all_paths_in_the_architecture_exist() {
     let text = fs::read_to_string(repository().join("ARCHITECTURE.md")).unwrap();

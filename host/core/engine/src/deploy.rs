@@ -21,7 +21,7 @@ use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
 use manes_format::value::Shape;
-use manes_ledger::Entry;
+use manes_ledger::{Entry, LedgerError};
 use manes_policy::classifier::MEMORY;
 use manes_policy::function::unversioned;
 use manes_policy::grants::{Edition, Grants};
@@ -357,7 +357,7 @@ impl DeploymentBody {
     /// Returns the canonical encoding.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let mut body = serde_json::to_value(self).unwrap_or_default();
+        let mut body = serde_json::json!(self);
         if let Some(fields) = body.as_object_mut() {
             let grants = fields.get_mut("grants").and_then(|all| all.as_object_mut());
             let declared = grants.and_then(|grants| grants.remove_entry(DECLARED));
@@ -372,20 +372,49 @@ impl DeploymentBody {
     /// Decodes a body.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut fields = Item::decode(bytes).ok()?.to_json();
-        let declared = fields.as_object_mut()?.remove(DECLARED);
+        Self::parse(bytes).ok()
+    }
+
+    fn parse(bytes: &[u8]) -> Result<Self, Box<dyn std::error::Error>> {
+        let mut fields = Item::decode(bytes)?.to_json();
+        let declared = fields.as_object_mut().and_then(|all| all.remove(DECLARED));
         let edition = match fields.get(EDITION) {
             None => Edition::Before0_7,
-            Some(number) => (*number == CURRENT_EDITION).then_some(Edition::Current)?,
+            Some(number) if *number == CURRENT_EDITION => Edition::Current,
+            Some(number) => {
+                return Err(format!("its rules have the unknown edition {number}").into());
+            }
         };
-        let mut body: Self = serde_json::from_value(fields).ok()?;
+        let mut body: Self = serde_json::from_value(fields)?;
         if body.role == AGENT {
             body.grants = body.grants.in_edition(edition);
         }
         if let Some(declared) = declared {
-            body.grants.declared = serde_json::from_value(declared).ok()?;
+            body.grants.declared = serde_json::from_value(declared)?;
         }
-        Some(body)
+        Ok(body)
+    }
+
+    /// Like [`Self::of`], for a reader whose decisions would be wrong without this record. `None` if it has no body,
+    /// or is about neither an agent nor a capability.
+    ///
+    /// # Errors
+    /// This version does not know the form of the body.
+    pub fn read(record: &Entry) -> Result<Option<Self>, LedgerError> {
+        let is_component = matches!(
+            record.envelope.principal.as_deref(),
+            Some(AGENT | "capability")
+        );
+        let body = record.body.as_deref().filter(|_| is_component);
+        body.map(Self::parse)
+            .transpose()
+            .map_err(|error| LedgerError::Unreadable {
+                index: record.index,
+                why: format!(
+                    "the deployment of {}: {error}",
+                    record.envelope.agent.as_deref().unwrap_or_default()
+                ),
+            })
     }
 
     /// Decodes the body of a deployment record. Returns `None` if the body is missing.

@@ -269,7 +269,8 @@ impl Replayer {
         };
         // A resumed attempt has used its fuel in the engine of a later deployment.
         let later = recorded.later_deployments.iter();
-        let later = later.filter_map(DeploymentBody::of).map(|body| body.engine);
+        let later: Vec<_> = later.map(DeploymentBody::read).collect::<Result<_, _>>()?;
+        let later = later.into_iter().flatten().map(|body| body.engine);
         let is_same_engine = later
             .chain([body.engine])
             .all(|engine| engine == loaded.engine);

@@ -29,8 +29,13 @@ impl Host {
         let ledger = &self.context.ledger;
         for record in ledger.read_each(&ledger.positions(&RecordQuery::Deployments)?)? {
             let leaf = record.leaf;
-            let body = pinned.contains(&leaf).then(|| DeploymentBody::of(&record));
-            let body = body.flatten().filter(|body| body.role == AGENT);
+            let body = pinned
+                .contains(&leaf)
+                .then(|| DeploymentBody::read(&record));
+            let body = body
+                .transpose()?
+                .flatten()
+                .filter(|body| body.role == AGENT);
             let Some(body) = body else { continue };
             let is_newer = |agent: &&Deployment| agent.name == body.name && agent.leaf != leaf;
             let Some(active) = agents.iter().find(is_newer) else {

@@ -305,7 +305,18 @@ fn capabilities(global: &Global) -> Option<Vec<DoctorCheck>> {
         let Ok(bytes) = std::fs::read(manifest.resolve(files.component)) else {
             continue;
         };
-        let loaded = CompiledComponent::new(&wasm, &bytes).ok()?;
+        let loaded = match CompiledComponent::new(&wasm, &bytes) {
+            Ok(loaded) => loaded,
+            Err(error) => {
+                let found = format!("the grants of {} were not checked: {error}", files.name);
+                checks.push(DoctorCheck::open(
+                    CAPABILITIES,
+                    found,
+                    "build its component again",
+                ));
+                continue;
+            }
+        };
         if let Err(error) = lacks::check_grants(&manifest, files.name, &loaded) {
             // A host still starts if the next build imports the interface, or if it does not load the capability.
             let may_start = outdated.iter().any(|target| target.name == files.name)
@@ -457,7 +468,16 @@ fn shared_ledger(global: &Global) -> Vec<DoctorCheck> {
             "follow the instructions in this message",
         ),
     }];
-    for status in server.hosts().unwrap_or_default() {
+    let hosts = server.hosts();
+    checks.extend(hosts.as_ref().err().map(|error| {
+        let found = format!("the hosts were not asked for their problems: {error}");
+        DoctorCheck::open(
+            what,
+            found,
+            "run this command again when the server answers",
+        )
+    }));
+    for status in hosts.into_iter().flatten() {
         checks.extend(status.problems.values().map(|problem| {
             DoctorCheck::bad(
                 what,
