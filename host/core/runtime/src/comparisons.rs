@@ -107,7 +107,7 @@ pub fn load(records: &impl Records, id: &str) -> io::Result<Option<ComparisonVie
     let erased = records.erased_since(0).map_err(io::Error::other)?;
     let turns = turns.into_iter().map(|turn| {
         let file = turn_file(&excerpts, &group, turn.root);
-        // A host of version 0.3, or one with another home, has left the file.
+        // The host that erased the turn may have had another home.
         if erased.contains(turn.root) && file.exists() {
             fs::remove_file(&file)?;
         }

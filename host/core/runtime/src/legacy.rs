@@ -1,7 +1,11 @@
 //! Reads what earlier versions have recorded.
 
+use manes_engine::provider::is_draft;
 use manes_format::ids::Digest;
-use manes_policy::grants::UsedValue;
+use manes_format::record::Envelope;
+use manes_policy::classifier::{CallFacts, ENCODED_SLASH};
+use manes_policy::function::FunctionId;
+use manes_policy::grants::{NEVER, UsedValue};
 use serde_json::Value as Json;
 
 /// A further hash under which a value of `once` may be stored. Version 0.4.0 knew only its spelling.
@@ -13,4 +17,17 @@ pub(crate) fn once_spelling(value: &UsedValue) -> Option<Digest> {
 pub(crate) fn is_once_copy(entry: &str) -> bool {
     serde_json::from_str::<Json>(entry)
         .is_ok_and(|entry| entry.get("is_copy") == Some(&true.into()))
+}
+
+/// True for a recorded denial that its version gave whatever the grants said. Version 0.2 did not provide the drafts of WASI, and
+/// version 0.5 refused each path with an encoded slash.
+pub(crate) fn was_always_denied(
+    envelope: &Envelope,
+    function: &FunctionId,
+    facts: &CallFacts,
+) -> bool {
+    let was_missing = is_draft(&function.interface) && envelope.provider.as_deref() == Some("none");
+    let has_slash = matches!(facts, CallFacts::Http { path, .. }
+        if path.split('?').next().is_some_and(|path| path.contains(ENCODED_SLASH)));
+    envelope.is_denied() && (was_missing || (has_slash && envelope.rule.as_deref() == Some(NEVER)))
 }

@@ -85,7 +85,7 @@ impl Registry {
             };
             if let Some(mut body) = DeploymentBody::of(&entry) {
                 recorded.capability_engine = (!recorded.is_agent).then_some(body.engine);
-                // Up to version 0.4.0, all records have the same long list.
+                // Many records can have the same long list.
                 if registry.results != body.results {
                     topics = ResultTopics::new(&body.results);
                 }

@@ -6,18 +6,18 @@
 //! grants are also in the ledger.
 
 use crate::attempt_record::AttemptRecord;
+use crate::legacy;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::journal::ObservedCall;
-use manes_engine::provider::is_draft;
 use manes_engine::recorded::ends::ending;
 use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::TOOLS;
-use manes_policy::classifier::{CallFacts, ENCODED_SLASH, Effect};
+use manes_policy::classifier::{CallFacts, Effect};
 use manes_policy::cursor::Divergence;
 use manes_policy::diff::Difference;
 use manes_policy::function::FunctionId;
-use manes_policy::grants::{Decision, EffectClaims, Grants, NEVER};
+use manes_policy::grants::{Decision, EffectClaims, Grants};
 
 /// Returns the first difference between a recorded call and the decision that follows from
 /// `grants`. Checks the first `calls` calls of the run.
@@ -89,22 +89,7 @@ fn difference(
         // The call belongs to another attempt, which had its own grants.
         return None;
     }
-    if is_draft(&function.interface)
-        && envelope.provider.as_deref() == Some("none")
-        && envelope.is_denied()
-    {
-        // Version 0.2 did not provide this interface, and denied its calls.
-        return None;
-    }
-    if let CallFacts::Http { path, .. } = &asked.classification.facts
-        && path
-            .split('?')
-            .next()
-            .is_some_and(|path| path.contains(ENCODED_SLASH))
-        && envelope.is_denied()
-        && envelope.rule.as_deref() == Some(NEVER)
-    {
-        // Version 0.5 refused each such path.
+    if legacy::was_always_denied(envelope, function, &asked.classification.facts) {
         return None;
     }
     let word = |allowed| if allowed { "allowed" } else { "denied" }.to_owned();
