@@ -19,6 +19,7 @@ mod given;
 mod grants;
 mod imports;
 mod invalid;
+mod legacy;
 mod lock;
 mod memory;
 mod model;
@@ -121,8 +122,8 @@ pub struct Manifest {
     /// created, and the default is 1. On a ledger in a folder, and in tests, the project runs undivided.
     #[schemars(range(min = 1, max = partition::PARTITIONS_MAX), extend("examples" = [4]))]
     pub partitions: Option<u32>,
-    /// Whether the ledger [stores once](retention.md#the-size-of-conversations) what a conversation repeats. The default is `true`,
-    /// except for [old ledgers](upgrade.md#version-03-and-packed-ledgers). A host reads this key when it starts.
+    /// Whether the ledger [stores once](retention.md#the-size-of-conversations) what a conversation repeats. The default is `true`.
+    /// A host reads this key when it starts.
     pub packed: Option<bool>,
     /// How long a flow keeps its content after it has ended. `manes up` then [erases](retention.md) it for good. Without
     /// this key, the content stays.

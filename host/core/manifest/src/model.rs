@@ -41,8 +41,7 @@ const OWN_FIELDS: [&str; 12] = [
 /// `[model.NAME]`.
 ///
 /// Its serialised form is a part of the version that deployments pin. If the form of an unchanged section changed, an
-/// upgrade would close the attempts that wait. So new keys are left out unless they are set, and missing limits have the
-/// numbers that version 0.2.0 wrote for them.
+/// upgrade would close the attempts that wait. So new keys are left out unless they are set.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ModelSection {
@@ -85,7 +84,7 @@ pub struct ModelSection {
     pub price: Option<ModelPrice>,
     /// Maximum number of tokens in an answer, including its reasoning. A budget or the server can lower the default, as
     /// far as 4096. They never lower a number that you set.
-    #[serde(serialize_with = "or::<4096, _, _>")]
+    #[serde(serialize_with = "crate::legacy::or::<4096, _, _>")]
     #[schemars(range(min = 1, max = u32::MAX), extend("default" = MAX_TOKENS_DEFAULT))]
     pub max_tokens: Option<u32>,
     /// Randomness of the answers. Without it, the provider decides. Most models that reason refuse it.
@@ -98,12 +97,12 @@ pub struct ModelSection {
     pub fallback: Vec<String>,
     /// Time for an answer with all retries, in seconds. Each fallback has its own time, and none of it counts for the
     /// deadline of the agent. The default is at least twice `stall_s`.
-    #[serde(serialize_with = "or::<120, _, _>")]
+    #[serde(serialize_with = "crate::legacy::or::<120, _, _>")]
     #[schemars(range(min = 1, max = SECONDS_MAX), extend("default" = TIMEOUT_S_DEFAULT))]
     pub timeout_s: Option<u64>,
     /// Longest time in which the server sends nothing, in seconds. After it, the fallback answers, or the request is
     /// repeated.
-    #[serde(serialize_with = "or::<30, _, _>")]
+    #[serde(serialize_with = "crate::legacy::or::<30, _, _>")]
     #[schemars(range(min = 1, max = SECONDS_MAX), extend("default" = STALL_S_DEFAULT))]
     pub stall_s: Option<u64>,
     /// Maximum number of requests at the same time. Further calls wait in a fair queue. Without it, the host finds the
@@ -147,14 +146,6 @@ pub struct ModelSection {
 pub enum CloudAuth {
     Aws,
     Google,
-}
-
-#[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
-fn or<const MISSING: u64, T: Into<u64> + Copy, S: Serializer>(
-    value: &Option<T>,
-    to: S,
-) -> Result<S::Ok, S::Error> {
-    to.serialize_u64(value.map_or(MISSING, Into::into))
 }
 
 fn by_name<S: Serializer>(fields: &Map<String, Json>, to: S) -> Result<S::Ok, S::Error> {

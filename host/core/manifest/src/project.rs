@@ -22,6 +22,9 @@ pub struct Project {
     pub files: BTreeMap<PathBuf, String>,
     /// The components of the loaded agents and capabilities, by name.
     pub components: BTreeMap<String, Digest>,
+    /// True if `history_steps` was the default when it was deployed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub steps_by_default: bool,
 }
 
 impl Project {
@@ -120,6 +123,7 @@ impl Manifest {
                 .chain(self.api_parts().map(Ok))
                 .collect::<Result<_, _>>()?,
             components,
+            steps_by_default: (self.stored.as_ref()).is_none_or(|stored| stored.steps_by_default),
         })
     }
 
@@ -154,7 +158,10 @@ impl Manifest {
     /// # Errors
     /// It is not valid on this machine, or has another number of partitions.
     pub fn with_project(&self, project: Arc<Project>) -> Result<Self, String> {
-        let parsed = Self::parse(&project.manifest, &self.folder)?;
+        let mut parsed = Self::parse(&project.manifest, &self.folder)?;
+        if !project.steps_by_default {
+            crate::legacy::keep_histories(&mut parsed, &project.manifest)?;
+        }
         Self {
             file: self.file.clone(),
             stored: Some(project),

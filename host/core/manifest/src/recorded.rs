@@ -80,11 +80,8 @@ impl Manifest {
                     .restrict
                     .retain(|line| !grants.reach(line) || grants.restrict.contains(line));
                 let section = agent(body, file);
-                // Versions up to 0.3 have renewed no limits, so this alone is no other section.
-                let own = self.agent_of(&name).map(|own| AgentSection {
-                    renewed: section.renewed,
-                    ..own
-                });
+                let own = self.agent_of(&name);
+                let own = own.map(|own| crate::legacy::like_recorded(own, &section));
                 let own = own.filter(|own| {
                     let same = AgentSection {
                         component: section.component.clone(),
