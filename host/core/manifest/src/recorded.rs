@@ -53,7 +53,8 @@ impl Manifest {
         let in_force = deployed
             .values()
             .filter(|record| record.envelope.status != Some(REMOVED))
-            .filter_map(DeploymentBody::of);
+            .filter_map(|record| DeploymentBody::read(record).transpose())
+            .collect::<Result<Vec<_>, _>>()?;
         // Thousands of roles have the same file.
         let mut digests = BTreeMap::new();
         let mut is_file = |path: &Path, component: &Digest| {

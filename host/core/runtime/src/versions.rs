@@ -29,6 +29,22 @@ pub struct Version {
 }
 
 impl Version {
+    /// `None` for the deployment of a component.
+    pub(crate) fn read(record: &Entry) -> Result<Option<Self>, LedgerError> {
+        let is_version = record.envelope.agent.as_deref() == Some(NAME);
+        let Some(body) = record.body.as_deref().filter(|_| is_version) else {
+            return Ok(None);
+        };
+        let unreadable = |error: &dyn std::error::Error| LedgerError::Unreadable {
+            index: record.index,
+            why: format!("a version of the project: {error}"),
+        };
+        let body = Item::decode(body).map_err(|error| unreadable(&error))?;
+        serde_json::from_value(body.to_json())
+            .map(Some)
+            .map_err(|error| unreadable(&error))
+    }
+
     /// The record with which this version begins or ends to be active.
     pub(crate) fn record(&self, is_active: bool, system: &System) -> Record {
         let envelope = Envelope {
@@ -68,13 +84,8 @@ impl Versions {
 
     /// Reads the next deployment record.
     pub(crate) fn learn(&mut self, record: &Entry) {
-        let body = record
-            .body
-            .as_deref()
-            .filter(|_| record.envelope.agent.as_deref() == Some(NAME));
-        if let Some(version) =
-            body.and_then(|body| serde_json::from_value(Item::decode(body).ok()?.to_json()).ok())
-        {
+        // A host does not start if it cannot read the last one.
+        if let Ok(Some(version)) = Version::read(record) {
             self.add(version, record.envelope.status == Some(ACTIVE));
         }
     }

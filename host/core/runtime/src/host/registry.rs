@@ -4,7 +4,7 @@ use super::HostError;
 use super::deploying::LoadedComponents;
 use super::results::ResultTopics;
 use crate::manifest::{AgentSection, CapabilitySection, Manifest, Project};
-use crate::versions::Versions;
+use crate::versions::{Version, Versions};
 use manes_engine::deploy::{self, ACTIVE, AGENT, AgentHosts, DeploymentBody};
 use manes_engine::limits::Renewed;
 use manes_engine::provider::Capabilities;
@@ -83,7 +83,9 @@ impl Registry {
                 leaf: entry.leaf,
                 index: entry.index,
             };
-            if let Some(mut body) = DeploymentBody::of(&entry) {
+            // The router and the queries would skip a record that cannot be read.
+            Version::read(&entry)?;
+            if let Some(mut body) = DeploymentBody::read(&entry)? {
                 recorded.capability_engine = (!recorded.is_agent).then_some(body.engine);
                 // Many records can have the same long list.
                 if registry.results != body.results {
@@ -127,7 +129,7 @@ impl Registry {
 
 /// Tells bodies apart. Each change needs this for all agents, and the canonical encoding takes much longer.
 pub(super) fn fingerprint(body: &DeploymentBody) -> Digest {
-    let mut bytes = serde_json::to_vec(body).unwrap_or_else(|_| body.encode());
+    let mut bytes = manes_format::json::text(body).into_bytes();
     bytes.push(body.grants.edition as u8);
     Digest::of(&bytes)
 }
