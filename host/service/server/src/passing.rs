@@ -86,6 +86,18 @@ pub async fn serve<F: Future<Output = Response> + Send + 'static>(
     let _ended = connection.await;
 }
 
+tokio::task_local! {
+    static HAS_LEFT: CancellationToken;
+}
+
+/// Resolves when the client of this request disconnects before its response, which is earlier than the end of the work.
+pub(crate) async fn client_left() {
+    match HAS_LEFT.try_with(CancellationToken::clone) {
+        Ok(has_left) => has_left.cancelled().await,
+        Err(_) => std::future::pending().await,
+    }
+}
+
 /// Begins the work at once, because hyper drops the result when the client disconnects, also before its first poll.
 pub fn with_grace(
     work: impl Future<Output = Response> + Send + 'static,
@@ -94,13 +106,14 @@ pub fn with_grace(
     let waits = has_left.clone().drop_guard();
     let work = tokio::spawn(async move {
         tokio::select! {
-            response = work => response,
+            response = HAS_LEFT.scope(has_left.clone(), work) => response,
             () = async { has_left.cancelled().await; sleep(GRACE).await } => Response::default(),
         }
     });
     async move {
-        let _waits = waits;
-        work.await.unwrap_or_else(|panic| failed(&panic))
+        let response = work.await.unwrap_or_else(|panic| failed(&panic));
+        waits.disarm();
+        response
     }
 }
 

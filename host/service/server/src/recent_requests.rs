@@ -16,6 +16,8 @@ use tokio::task::spawn_blocking;
 
 /// How long after its first try a request is recognised. Three tries of ten minutes are the clients' default.
 const REMEMBERED: Duration = Duration::from_secs(3600);
+/// How long after the end of its flow, after a timeout, or after the end of its connection a try can still arrive.
+pub(crate) const LATE_MAX: Duration = Duration::from_secs(60);
 /// The most requests that are remembered.
 const REQUESTS_MAX: usize = 50_000;
 /// The most requests of one user that are read for a single retry.
@@ -29,6 +31,8 @@ pub(crate) struct Requests {
     loaded: OnceCell<()>,
     /// The length of the ledger at the first retry. `recent` has all later first tries.
     known_from: OnceLock<u64>,
+    /// The requests whose connection has closed before their answer, each with the time of that.
+    unanswered: Mutex<HashMap<Digest, (u64, SubmissionReceipt)>>,
 }
 
 #[derive(Debug, Default)]
@@ -65,6 +69,22 @@ impl Outcome {
 impl Requests {
     fn recent(&self) -> MutexGuard<'_, Recent> {
         self.recent.lock()
+    }
+
+    pub(crate) fn note_unanswered(&self, content: Digest, receipt: SubmissionReceipt, now_ns: u64) {
+        let mut unanswered = self.unanswered.lock();
+        unanswered.retain(|_, (at_ns, _)| age(*at_ns, now_ns) <= LATE_MAX);
+        unanswered.insert(content, (now_ns, receipt));
+    }
+
+    /// The flow of a request with this content that has just lost its connection. Only one caller gets it.
+    pub(crate) fn take_unanswered(
+        &self,
+        content: Digest,
+        now_ns: u64,
+    ) -> Option<SubmissionReceipt> {
+        let (at_ns, receipt) = self.unanswered.lock().remove(&content)?;
+        (age(at_ns, now_ns) <= LATE_MAX).then_some(receipt)
     }
 
     /// Returns the try whose place it takes.

@@ -1,11 +1,14 @@
-//! The retries of clients that send no key, but count their tries.
+//! The retries of clients that send no key.
 
 use super::{LISTEN, token};
+use crate::cli::cmd::until;
 use crate::models::mock::{Mock, Reply, clerk};
 use crate::users::listed;
 use crate::waiting::Counter;
 use manes_tests::door::{DoorClient, DoorReply};
 use serde_json::{Value, json};
+use std::io::Read as _;
+use std::net::Shutdown;
 
 fn send(client: &DoorClient, user: &str, count: &str, is_streamed: bool) -> DoorReply {
     let messages = json!([{ "role": "user", "content": "yes" }]);
@@ -64,4 +67,27 @@ fn a_retry_after_a_crash_refunds_nothing_again() {
         (shop.calls().len(), listed(&desk, "flows", "flow").len()),
         (1, 1)
     );
+}
+
+#[test]
+fn an_unmarked_retry_joins_the_request_that_lost_its_connection() {
+    let go = Counter::default();
+    let held = go.clone();
+    let model = Mock::new(move |_| Reply::say_slowly(["Re", "funded."], &held, 1));
+    let desk = clerk(&[&model.section("")]);
+    let up = desk.up_with(&LISTEN);
+    let app = DoorClient::new(&up.ready, &token(&desk, "app --topics >"));
+    let messages = json!([{ "role": "user", "content": "refund" }]);
+    let body = json!({ "model": "clerk", "user": "ada", "messages": messages });
+    let mut first = app.begin("POST /v1/chat/completions", &[], &body.to_string());
+    until("the model's request", || model.requests().pop());
+    // The proxy gives up. The host closes its side when it has seen that.
+    first.shutdown(Shutdown::Write).unwrap();
+    let _reset = first.read_to_end(&mut Vec::new());
+    app.get("/v1/flows").json(200);
+    go.add();
+    let retry = flow(app.post("/v1/chat/completions", &body));
+    assert_eq!(model.requests().len(), 1);
+    assert_ne!(flow(app.post("/v1/chat/completions", &body)), retry);
+    assert_eq!(listed(&desk, "flows", "flow").len(), 2);
 }

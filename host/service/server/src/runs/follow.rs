@@ -3,6 +3,7 @@
 use crate::error::RouteError;
 use crate::handlers::events::Submitted;
 use crate::handlers::stream::PULSE;
+use crate::passing::client_left;
 use crate::principal::Principal;
 use crate::state::HostState;
 use crate::watches::{Subject, Watch, durable_positions};
@@ -66,6 +67,8 @@ pub(super) struct Run {
     inputs: BTreeMap<Digest, InputView>,
     /// True while dropping this value cancels the flow.
     cancels: bool,
+    /// The content of a request whose client would send it again without saying so.
+    retried_as: Option<Digest>,
     /// See [`graph_state`]. It is known at the end.
     graph_state: Value,
     /// The time until which new text gathers.
@@ -96,6 +99,7 @@ impl Run {
             stops_for_people: false,
             inputs: BTreeMap::new(),
             cancels: false,
+            retried_as: None,
             graph_state: Value::Null,
             gathers_until: Instant::now(),
             state,
@@ -115,6 +119,12 @@ impl Run {
     pub(super) fn cancel_on_leaving(mut self, cancels: bool) -> Self {
         self.cancels = cancels
             || (self.client.sight.is_customer() && self.state.host.manifest().chat.cancel_on_close);
+        self
+    }
+
+    /// Lets a request with this content join the flow, if the client leaves while it waits for the whole answer.
+    pub(super) const fn retried_as(mut self, content: Option<Digest>) -> Self {
+        self.retried_as = content;
         self
     }
 
@@ -225,6 +235,24 @@ impl Run {
 
     /// Waits for the end of the flow. Returns `None` if it waits for people.
     pub(super) async fn finish(&mut self) -> Result<Option<RunEnd>, RouteError> {
+        let mut unanswered = Unanswered {
+            state: self.state.clone(),
+            content: self.retried_as.take().filter(|_| !self.cancels),
+            receipt: self.receipt,
+        };
+        let mut end = pin!(self.read_to_end());
+        tokio::select! {
+            biased;
+            () = client_left() => drop(unanswered),
+            end = &mut end => {
+                unanswered.content = None;
+                return end;
+            }
+        }
+        end.await
+    }
+
+    async fn read_to_end(&mut self) -> Result<Option<RunEnd>, RouteError> {
         (self.drafts, self.stops_for_people) = (None, true);
         while let Part::Events(mut events) = self.next().await? {
             if let Some((_, RunEvent::End(end))) = events.pop() {
@@ -290,6 +318,24 @@ impl Run {
             .await?;
         self.graph_state = graph_state;
         Ok(end)
+    }
+}
+
+/// A request that waits for its whole answer. Dropping it lets an equal request join its flow.
+struct Unanswered {
+    state: HostState,
+    content: Option<Digest>,
+    receipt: SubmissionReceipt,
+}
+
+impl Drop for Unanswered {
+    fn drop(&mut self) {
+        if let Some(content) = self.content {
+            let now_ns = self.state.host.now_ns();
+            self.state
+                .requests
+                .note_unanswered(content, self.receipt, now_ns);
+        }
     }
 }
 

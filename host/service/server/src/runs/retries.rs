@@ -3,10 +3,12 @@
 //! The official clients of OpenAI count their tries in a header. A first try always starts a flow, so a person can say the same
 //! twice. A later try joins the newest flow with the same sender and content, if that flow is open or has just ended. The
 //! ledger gets nothing new: after a crash or a takeover, the recent events show the same.
+//!
+//! Other clients do not mark a retry. Their request joins an equal one that has just lost its connection without any answer.
 
 use crate::error::RouteError;
 use crate::handlers::events::{Checked, Submitted};
-use crate::recent_requests::{FirstTry, Outcome, age, digest};
+use crate::recent_requests::{FirstTry, LATE_MAX, Outcome, age, digest};
 use crate::state::HostState;
 use http::HeaderMap;
 use manes_engine::content::event::USER;
@@ -26,8 +28,6 @@ const COUNT: &str = "x-stainless-retry-count";
 /// The headers with the seconds for one try, in Python and in JavaScript.
 const TIMEOUTS: [&str; 2] = ["x-stainless-read-timeout", "x-stainless-timeout"];
 const USUAL_TIMEOUT: Duration = Duration::from_secs(600);
-/// How long after the end of its flow, or after a timeout, a try can still arrive.
-const LATE_MAX: Duration = Duration::from_secs(60);
 /// A flow is open if the router has not reported its end in this time.
 const END_CHECK: Duration = Duration::from_secs(1);
 
@@ -109,6 +109,31 @@ pub(super) async fn record(
         submitted
     });
     work.await.map_err(|_| HostError::Stopped)?
+}
+
+/// Like [`record`], for a client that does not count its tries. Also returns the content by which its retry is recognised.
+pub(super) async fn record_uncounted(
+    state: &HostState,
+    event: Checked,
+) -> Result<(Submitted, Digest), RouteError> {
+    let sent = &event.submission;
+    let content = digest(&sent.submitter, &sent.topic, &sent.content);
+    if let Some(first) = state.requests.take_unanswered(content, state.host.now_ns())
+        && !has_other_answers(state, &event, first.flow).await?
+    {
+        let receipt = SubmissionReceipt {
+            new: false,
+            ..first
+        };
+        return Ok((
+            Submitted {
+                receipt,
+                known: None,
+            },
+            content,
+        ));
+    }
+    Ok((event.record(&state.host).await?, content))
 }
 
 /// True if the user has said the same in that flow, but to another version of an answer.

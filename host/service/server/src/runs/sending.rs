@@ -93,6 +93,7 @@ impl Sending {
             },
             headers,
         )?;
+        let is_identified = retries::has_key(headers) || id.is_some();
         event.id = event.id.or(id);
         let was_named = event.thread.is_some();
         follows.take_if(|follows| was_named && *follows == Follows::NewThread);
@@ -149,11 +150,15 @@ impl Sending {
         if is_text {
             content.data = EventData::Text(json!(chat.text + &chat.references).to_string());
         }
-        let submitted = match retries::Try::of(headers) {
-            Some(this) => retries::record(&state, event, this).await?,
-            None => event.record(&state.host).await?,
+        let (submitted, content) = match retries::Try::of(headers) {
+            Some(this) => (retries::record(&state, event, this).await?, None),
+            None if is_identified => (event.record(&state.host).await?, None),
+            None => {
+                let (submitted, content) = retries::record_uncounted(&state, event).await?;
+                (submitted, Some(content))
+            }
         };
-        Ok(Run::new(state, client, submitted, None))
+        Ok(Run::new(state, client, submitted, None).retried_as(content))
     }
 }
 
