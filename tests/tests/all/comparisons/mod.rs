@@ -168,6 +168,10 @@ fn changed_missing_and_new_writes_are_reported_and_not_made() {
         counts(&support.eval("Assist.", "--exact note", 4)),
         [0, 0, 2, 0]
     );
+    let misspelt = support.command("Assist.", "--exact body.noet").exits(2);
+    assert!(misspelt.stderr.contains("did you mean note?"));
+    let absent = support.command("Help.", "--exact recipient").ok();
+    assert!(absent.stderr.contains("no action has such a field"));
 }
 
 #[test]

@@ -13,9 +13,12 @@ use manes_engine::content::time::rfc3339;
 use manes_eval::comparisons::{Comparison, Plan, check_judge};
 use manes_format::ids::hex;
 use manes_policy::budget::dollars;
-use manes_policy::likeness::Likeness;
+use manes_policy::did_you_mean::suggest;
+use manes_policy::likeness::{Likeness, nested};
 use manes_runtime::comparisons;
 use manes_system::System;
+use serde_json::Value as Json;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub(super) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<CommandExit> {
@@ -79,21 +82,40 @@ pub(super) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
         Ok(()) => print_note!("the dashboard shows each turn side by side, under Comparisons"),
         Err(error) => print_note!("the dashboard cannot show this comparison: {error}"),
     }
-    let recorded: Vec<String> = report
-        .view
-        .turns
-        .iter()
-        .flat_map(|turn| &turn.actions)
-        .filter_map(|action| Some(action.before.as_ref()?.to_string()))
-        .collect();
-    for field in options.exact.iter().filter(|field| {
-        !recorded
-            .iter()
-            .any(|text| field.split('.').all(|name| text.contains(name)))
-    }) {
-        print_note!("--exact {field}: no recorded action has such a field");
-    }
+    check_exact(&report, &options.exact)?;
     Ok(report.exit(options.tolerate.unwrap_or(0)))
+}
+
+/// Refuses a misspelt field, whose changes would pass as free text. A sample may also lack the action that has the field.
+fn check_exact(report: &Report, exact: &[String]) -> anyhow::Result<()> {
+    let mut names = BTreeSet::new();
+    let actions = report.view.turns.iter().flat_map(|turn| &turn.actions);
+    for arguments in actions.flat_map(|action| action.before.iter().chain(&action.after)) {
+        add_names(arguments, &mut names);
+    }
+    for field in exact.iter().filter(|field| !names.contains(*field)) {
+        let Some(unknown) = field.split('.').find(|name| !names.contains(*name)) else {
+            continue;
+        };
+        let absent = format!("--exact {field}: no action has such a field");
+        match suggest(unknown, names.iter().map(String::as_str)) {
+            hint if hint.is_empty() => print_note!("{absent}"),
+            hint => return Err(usage(absent + &hint)),
+        }
+    }
+    Ok(())
+}
+
+fn add_names(value: &Json, names: &mut BTreeSet<String>) {
+    match value {
+        Json::Object(fields) => {
+            names.extend(fields.keys().cloned());
+            fields.values().for_each(|field| add_names(field, names));
+        }
+        Json::Array(items) => items.iter().for_each(|item| add_names(item, names)),
+        Json::String(text) => nested(text).iter().for_each(|json| add_names(json, names)),
+        _ => {}
+    }
 }
 
 /// The turns in the order of their ids, which is random. So those that a budget reaches are a fair sample too.
