@@ -311,7 +311,7 @@ fn addressed(section: &str, variables: &str) -> (Cmd, Mock, Desk) {
 fn the_address_is_that_of_the_makers_sdk_or_the_host_says_why_not() {
     let (signed, keyed) = ("uses = 'bedrock/m'\nauth = 'aws'", "uses = 'bedrock/m'");
     let claude = "uses = 'vertex/claude-sonnet-5'\nproject = 'shop'";
-    for (section, variables, host, warning) in [
+    for (section, variables, host, cure) in [
         (
             "uses = 'bedrock_api/m'",
             "AWS_BEARER_TOKEN_BEDROCK=k\nAWS_REGION=eu-west-1",
@@ -321,8 +321,8 @@ fn the_address_is_that_of_the_makers_sdk_or_the_host_says_why_not() {
         (
             keyed,
             "AWS_BEARER_TOKEN_BEDROCK=k\nAWS_PROFILE=private",
-            "bedrock-runtime.us-east-1.amazonaws.com",
-            "private.example",
+            "",
+            "add url = \"https://private.example",
         ),
         (
             keyed,
@@ -358,8 +358,20 @@ fn the_address_is_that_of_the_makers_sdk_or_the_host_says_why_not() {
         (
             signed,
             "AWS_PROFILE=fips\nAWS_DEFAULT_PROFILE=private",
+            "",
+            "add profile = \"fips\" or profile = \"private\"",
+        ),
+        (
+            "uses = 'bedrock/m'\nauth = 'aws'\nprofile = 'fips'",
+            "AWS_PROFILE=base\nAWS_DEFAULT_PROFILE=private",
             "bedrock-runtime-fips.us-west-2.amazonaws.com",
-            "AWS_DEFAULT_PROFILE differ",
+            "",
+        ),
+        (
+            claude,
+            "VERTEX_API_KEY=sesame\nGOOGLE_CLOUD_LOCATION=global\nCLOUD_ML_REGION=europe-west1",
+            "",
+            "or region = \"europe-west1\"",
         ),
         (
             "uses = 'vertex/gemini-3'\nproject = 'shop'",
@@ -376,21 +388,19 @@ fn the_address_is_that_of_the_makers_sdk_or_the_host_says_why_not() {
         (
             claude,
             "VERTEX_API_KEY=sesame\nANTHROPIC_VERTEX_BASE_URL=https://a.example",
-            "aiplatform.googleapis.com",
+            "",
             "does not follow",
         ),
     ] {
         let (command, server, _desk) = addressed(section, variables);
-        let said = command.exits(3).stderr;
-        let line = format!("CONNECT {host}:443 HTTP/1.1");
-        assert_eq!(server.requests()[0].line, line, "{variables}");
-        let warns = ["choose one with", " differ,", "does not follow"]
-            .iter()
-            .any(|words| said.contains(words));
-        assert!(
-            said.contains(warning) && warns != warning.is_empty(),
-            "{variables}: {said}"
-        );
+        if cure.is_empty() {
+            command.exits(3);
+            let line = format!("CONNECT {host}:443 HTTP/1.1");
+            assert_eq!(server.requests()[0].line, line, "{variables}");
+        } else {
+            command.refuses(1, &[cure]);
+            assert!(server.requests().is_empty(), "{variables}");
+        }
     }
     let (command, server, _desk) = addressed(signed, "AWS_PROFILE=lost");
     command.refuses(1, &["[services gone]"]);

@@ -57,31 +57,37 @@ impl Service {
             });
             value.ok().filter(|value| !value.is_empty())
         };
-        let warn =
-            |text: String| tracing::warn!(target: "manes::manifest", "{}: {text}", section.uses);
         // The makers' SDKs disagree about which of these variables counts.
-        let setting = |given: &Option<String>, variables: &[&str]| {
+        let setting = |(key, given): (&str, &Option<String>), variables: &[&str]| {
             if given.is_some() {
-                return given.clone();
+                return Ok(given.clone());
             }
             let mut set = variables
                 .iter()
                 .filter_map(|name| Some((name, variable(name)?)));
-            let (name, value) = set.next()?;
-            if let Some((other, _)) = set.find(|(_, other)| *other != value) {
-                warn(format!(
-                    "{name} and {other} differ, and the host follows {name}"
-                ));
+            let Some((name, value)) = set.next() else {
+                return Ok(None);
+            };
+            match set.find(|(_, other)| *other != value) {
+                Some((other_name, other)) => Err(format!(
+                    "{name} and {other_name} differ; add {key} = {value:?} or {key} = {other:?}"
+                )),
+                None => Ok(Some(value)),
             }
-            Some(value)
         };
         if section.auth == Some(CloudAuth::Aws) {
-            setting(&section.profile, &["AWS_PROFILE", "AWS_DEFAULT_PROFILE"]);
+            setting(
+                ("profile", &section.profile),
+                &["AWS_PROFILE", "AWS_DEFAULT_PROFILE"],
+            )?;
         }
         let address = if let Some(url) = &section.url {
             url.clone()
         } else if self.format == Format::Converse {
-            let region = setting(&section.region, &["AWS_REGION", "AWS_DEFAULT_REGION"]);
+            let region = setting(
+                ("region", &section.region),
+                &["AWS_REGION", "AWS_DEFAULT_REGION"],
+            )?;
             let of_sdk = bedrock_settings(&machine(), section.profile.clone()).await;
             match identity.as_ref().and_then(Identity::region) {
                 Some(region) => of_bedrock(region, &of_sdk?)?,
@@ -101,8 +107,8 @@ impl Service {
                         of_bedrock(configured.map_or(region, String::as_str), &of_sdk)
                         && other != address
                     {
-                        warn(format!(
-                            "the host sends prompts to {address}, but your settings for AWS name the endpoint {other}; choose one with `url`"
+                        return Err(format!(
+                            "an API key goes to {address}, but your settings for AWS name another endpoint; add url = {other:?} or url = {address:?}"
                         ));
                     }
                     address
@@ -131,20 +137,22 @@ impl Service {
                 false => "GOOGLE_VERTEX_BASE_URL",
             };
             if dotenv::credential(folder, moved).is_ok_and(|url| !url.is_empty()) {
-                warn(format!(
-                    "the host does not follow {moved}; name that endpoint in `url`"
+                return Err(format!(
+                    "the host does not follow {moved}; add url = \"ENDPOINT/v1/projects/PROJECT/locations/REGION\""
                 ));
             }
-            let project = setting(&section.project, projects);
+            let project = setting(("project", &section.project), projects)?;
             let project =
                 project.or_else(|| identity.as_ref()?.project(key.map(SecretValue::reveal)));
             let missing = "Vertex needs the id of your Google Cloud project; add project = \"ID\"";
             match (&project, &identity) {
                 (None, Some(_)) => return Err(missing.to_owned()),
-                (None, None) => warn(missing.to_owned()),
+                (None, None) => {
+                    tracing::warn!(target: "manes::manifest", "{}: {missing}", section.uses)
+                }
                 _ => {}
             }
-            let region = setting(&section.region, regions);
+            let region = setting(("region", &section.region), regions)?;
             of_vertex(
                 &project.unwrap_or_default(),
                 region.as_deref().unwrap_or("global"),
