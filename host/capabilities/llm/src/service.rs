@@ -127,23 +127,22 @@ impl Service {
         }
     }
 
-    /// The `extra_body` to send. Warns of each setting of the section that has no effect at this provider.
+    /// The `extra_body` to send. Warns if the section's `reasoning_effort` has no effect at this provider.
     pub(crate) fn extra_body(&self, section: &ModelSection) -> Map<String, Json> {
         let mut fields = section.extra_body.clone();
-        let mut warnings = match self.format {
-            Format::Converse => converse::review(&mut fields),
-            Format::Cohere if section.reasoning_effort.is_some() => {
-                vec!["Cohere's API takes no `reasoning_effort`; remove it".to_owned()]
-            }
-            _ => Vec::new(),
-        };
-        if self.format == Format::Converse
-            && section.reasoning_effort.as_deref() == Some("none")
-            && !converse::can_stop_reasoning(&self.model)
-        {
-            warnings.push("the host cannot switch the reasoning of this model off; use the maker's field in extra_body.additionalModelRequestFields".to_owned());
+        if self.format == Format::Converse {
+            converse::remove_own_fields(&mut fields);
         }
-        for warning in warnings {
+        let warning = match (self.format, section.reasoning_effort.as_deref()) {
+            (Format::Cohere, Some(_)) => {
+                Some("Cohere's API takes no `reasoning_effort`; remove it")
+            }
+            (Format::Converse, Some("none")) if !converse::can_stop_reasoning(&self.model) => Some(
+                "the host cannot switch the reasoning of this model off; use the maker's field in extra_body.additionalModelRequestFields",
+            ),
+            _ => None,
+        };
+        if let Some(warning) = warning {
             tracing::warn!(target: "manes::manifest", "{}: {warning}", section.uses);
         }
         fields

@@ -35,10 +35,11 @@ pub fn credential(folder: &Path, name: &str) -> Result<String, String> {
     let entry = read(&file)
         .map_err(|why| format!("{unset}, and {why}"))?
         .remove(name)
+        .filter(|entry| entry.has_valid_line)
         .ok_or_else(|| format!("{unset}, and .env has no valid line {name}='VALUE'"))?;
-    match entry.loss {
-        Some(Loss::Certain(why)) => Err(entry.message(&file, name, why)),
-        _ => Ok(entry.used(&file, name)),
+    match entry.certain_loss(&file, name) {
+        Some(message) => Err(message),
+        None => Ok(entry.used(&file, name)),
     }
 }
 
@@ -47,24 +48,39 @@ pub fn credential(folder: &Path, name: &str) -> Result<String, String> {
 /// # Errors
 /// The file cannot be read.
 pub fn variables(file: &Path) -> Result<BTreeMap<String, String>, String> {
-    let entries = read(file)?.into_iter();
+    let entries = read(file)?
+        .into_iter()
+        .filter(|(_, entry)| entry.has_valid_line);
     Ok(entries.map(|(name, entry)| (name, entry.value)).collect())
 }
 
-/// Those [`variables`] that have these names. A value that loses characters gets a warning.
+/// Those [`variables`] that have these names. A value that may lose characters gets a warning.
 pub(crate) fn granted(file: &Path, names: &[String]) -> Result<Vec<(String, String)>, String> {
     let mut entries = read(file)?;
+    entries.retain(|_, entry| entry.has_valid_line);
     let value = |name: &String| Some((name.clone(), entries.remove(name)?.used(file, name)));
     Ok(names.iter().filter_map(value).collect())
+}
+
+/// A message for each of these variables that [`granted`] leaves out, or returns with another value than the written one.
+pub(crate) fn losses(file: &Path, names: &[String]) -> Vec<String> {
+    let entries = match read(file) {
+        Ok(entries) => entries,
+        Err(why) => return vec![why],
+    };
+    let loss = |name: &String| entries.get(name)?.certain_loss(file, name);
+    names.iter().filter_map(loss).collect()
 }
 
 /// The last entry of each variable.
 type Entries = BTreeMap<String, Entry>;
 
+#[derive(Default)]
 struct Entry {
     value: String,
     line: usize,
     loss: Option<Loss>,
+    has_valid_line: bool,
 }
 
 impl Entry {
@@ -73,10 +89,17 @@ impl Entry {
         format!("the value of {name} in line {} of {file} {why}", self.line)
     }
 
+    fn certain_loss(&self, file: &Path, name: &str) -> Option<String> {
+        match self.loss? {
+            Loss::Certain(why) => Some(self.message(file, name, why)),
+            Loss::Possible(_) => None,
+        }
+    }
+
     /// Returns the value. A running host reads the file every second, but warns once.
     fn used(self, file: &Path, name: &str) -> String {
         static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-        if let Some(Loss::Certain(why) | Loss::Possible(why)) = self.loss {
+        if let Some(Loss::Possible(why)) = self.loss {
             let message = self.message(file, name, why);
             let mut warned = WARNED.lock();
             if warned.insert(message.clone()) {
@@ -118,13 +141,13 @@ fn parse(text: &str) -> Entries {
                         value: String::new(),
                         line,
                         loss,
+                        has_valid_line: true,
                     },
                 );
                 valid += written;
-            } else if let Some(earlier) = entries.get_mut(name)
-                && earlier.loss.is_none()
-            {
-                (earlier.line, earlier.loss) = (line, Some(loss::INVALID));
+            } else {
+                let entry = entries.entry(name.to_owned()).or_default();
+                (entry.line, entry.loss) = (line, Some(loss::INVALID));
             }
         }
         line += written.lines().count();
@@ -187,6 +210,11 @@ mod tests {
             "K='a''b'$unset",
             "part=a$unset\nK=${part}",
             "my=a\nmy_part=b\nK=$my_part",
+            "K=old\nK=a b",
+            "K=a b",
+            "K=sk-\"abcdefgh\"",
+            "K='it''s'",
+            r#"K="{"a":1}""#,
         ] {
             assert!(
                 matches!(parse(text)["K"].loss, Some(Loss::Certain(_))),
@@ -198,13 +226,9 @@ mod tests {
             "K=#a",
             r"K=a\\b",
             "K=a\nb",
-            "K=old\nK=a b",
             "K=a${unset}",
             "K=a${unset:-b}",
             "K=a${late}\nlate=b",
-            "K=sk-\"abcdefgh\"",
-            "K='it''s'",
-            r#"K="{"a":1}""#,
         ] {
             assert!(
                 matches!(parse(text)["K"].loss, Some(Loss::Possible(_))),

@@ -1,5 +1,6 @@
 //! Finds budgets, flow sections, schedules and lists of names that do nothing.
 
+mod altered;
 #[cfg(test)]
 mod tests;
 
@@ -167,6 +168,7 @@ impl Manifest {
     pub(crate) fn idle_lines(&self, catalog: &Catalog) -> Vec<Placed<'_>> {
         let mut found = self.idle_topics();
         found.extend(self.idle_tool_names(catalog));
+        found.extend(self.altered_settings());
         found.extend(self.model_problems());
         found.extend(self.conditions_beside_results());
         for (topic, rules) in &self.flow {

@@ -149,6 +149,28 @@ fn a_credential_in_dotenv_is_not_cut_silently() {
 }
 
 #[test]
+fn a_program_gets_its_variables_from_dotenv_whole_or_is_refused() {
+    let desk = clerk(&[
+        "[agent.bot]\nsource = 'bot.py'\nfunction = 'main'\nsubscribe = ['ask']\nenv = ['SHOP']\nenv_file = '.env'",
+    ]);
+    fs::write(desk.folder().join("bot.py"), "def main(text): return text").unwrap();
+    let show = |lines: &str| {
+        fs::write(desk.folder().join(".env"), format!("OTHER=$unset\n{lines}")).unwrap();
+        Cmd::manes(&desk).args(["grants", "show", "bot"])
+    };
+    for lines in [
+        "SHOP=canary$prod",
+        "SHOP=canary\nSHOP=a b",
+        "SHOP=canary b",
+        r#"SHOP="{"canary":1}""#,
+    ] {
+        let refused = show(lines).refuses(2, &["SHOP in line", "quotes"]);
+        assert!(!refused.stderr.contains("canary"), "{}", refused.stderr);
+    }
+    show("SHOP='canary$prod'").ok();
+}
+
+#[test]
 fn an_empty_event_and_invisible_characters_are_named() {
     let desk = clerk(&["[model.default]\nuses = 'script'"]);
     let file = desk.folder().join("event.json");

@@ -103,11 +103,29 @@ fn no_setting_is_without_effect_in_silence() {
         _ => Converse.say("Hello"),
     });
     let uses = "bedrock/arn:aws:bedrock:eu-west-1:1:application-inference-profile/a1";
-    let settings = "reasoning_effort = 'low'\nextra_body = { top_k = 3, inferenceConfig = { maxTokens = 99999, topP = 0.5 } }";
+    for (field, cure) in [
+        (
+            "top_k = 3",
+            "belongs in extra_body.additionalModelRequestFields",
+        ),
+        (
+            "guardrail_config.guardrailVersion = '1'",
+            "did you mean guardrailConfig?",
+        ),
+        ("inferenceConfg.topP = 0.5", "did you mean inferenceConfig?"),
+        (
+            "inferenceConfig.maxTokens = 9",
+            "use the model's `max_tokens`",
+        ),
+    ] {
+        let section = model.model("default", uses, &format!("extra_body.{field}"));
+        ask(&clerk(&[&section]), "Hi").refuses(2, &["[model.default]", cure]);
+    }
+    let settings =
+        "reasoning_effort = 'low'\nextra_body = { newField = 3, inferenceConfig.topP = 0.5 }";
     let warnings = [
         "remove `reasoning_effort`",
-        "Bedrock ignores extra_body.top_k",
-        "extra_body.inferenceConfig.maxTokens",
+        "`extra_body.newField` in [model.default] is ignored",
     ];
     let log = ask(&clerk(&[&model.model("default", uses, settings)]), "Hi")
         .ok()

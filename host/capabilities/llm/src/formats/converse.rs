@@ -9,22 +9,6 @@ use crate::schema::FIELD;
 use crate::types::Attachment;
 use serde_json::{Map, Value as Json, json};
 
-/// The fields of a request. Bedrock ignores any other without an error.
-const FIELDS: [&str; 13] = [
-    "additionalModelRequestFields",
-    "additionalModelResponseFieldPaths",
-    "guardrailConfig",
-    "inferenceConfig",
-    "messages",
-    "outputConfig",
-    "performanceConfig",
-    "projectIdentifier",
-    "promptVariables",
-    "requestMetadata",
-    "serviceTier",
-    "system",
-    "toolConfig",
-];
 /// The endings of media types, each with its kind of block and its format there.
 const FILES: [(&str, &str, &str); 15] = [
     ("image/jpeg", "image", "jpeg"),
@@ -93,33 +77,14 @@ pub(super) fn request(prompt: &Prompt) -> Result<WireRequest, EndpointError> {
     })
 }
 
-/// Removes the fields from an `extra_body` on which records and budgets rely. Returns a warning for each field without effect.
-pub(crate) fn review(extra: &mut Map<String, Json>) -> Vec<String> {
-    let unknown = extra.keys().filter(|name| !FIELDS.contains(&name.as_str()));
-    let warning = |name: &String| {
-        let plain = name.replace(['_', '-'], "").to_lowercase();
-        let is_meant = |field: &&str| {
-            field.to_lowercase() == plain
-                || (*field == "guardrailConfig" && plain.starts_with("guard"))
-        };
-        match FIELDS.into_iter().find(is_meant) {
-            Some(field) => format!("Bedrock ignores extra_body.{name}; did you mean {field}?"),
-            None => format!(
-                "Bedrock ignores extra_body.{name}; a setting of the model belongs in extra_body.additionalModelRequestFields"
-            ),
-        }
-    };
-    let mut warnings: Vec<String> = unknown.map(warning).collect();
+/// Removes the fields from an `extra_body` on which records and budgets rely. Only a stored version can have them.
+pub(crate) fn remove_own_fields(extra: &mut Map<String, Json>) {
     for (table, name) in [("inferenceConfig", "maxTokens"), ("toolConfig", "tools")] {
-        let removed = extra
-            .get_mut(table)
-            .and_then(|fields| fields.as_object_mut()?.shift_remove(name));
-        warnings.extend(removed.map(|_| {
-            format!("the host ignores extra_body.{table}.{name}, because it sets that field itself")
-        }));
+        if let Some(Json::Object(fields)) = extra.get_mut(table) {
+            fields.shift_remove(name);
+        }
     }
     extra.retain(|_, value| *value != json!({}));
-    warnings
 }
 
 /// Removes the `toolChoice` of an `extra_body` from a request without tools, where Bedrock refuses it.

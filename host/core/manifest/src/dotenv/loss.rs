@@ -15,7 +15,7 @@ const UNSET: Loss = Loss::Certain(
 const OPTIONAL: Loss = Loss::Possible(
     "has a ${NAME} that is not set, and is left out; put the value in single quotes to keep it, or write NAME= in an earlier line",
 );
-const QUOTES: Loss = Loss::Possible(
+const QUOTES: Loss = Loss::Certain(
     "loses the quotes in its middle; put the whole value in the other kind of quotes",
 );
 const COMMENT: Loss = Loss::Possible(
@@ -26,8 +26,7 @@ const BACKSLASH: Loss = Loss::Possible(
 );
 pub(super) const WRAPPED: Loss =
     Loss::Possible("may go on in the next line, which is ignored; join the lines");
-pub(super) const INVALID: Loss =
-    Loss::Possible("is invalid, so an earlier one counts; put the value in single quotes");
+pub(super) const INVALID: Loss = Loss::Certain("is invalid; put the value in single quotes");
 
 /// Examines the text after the `=` of a valid entry.
 pub(super) fn find(written: &str, earlier: &Entries) -> Option<Loss> {
