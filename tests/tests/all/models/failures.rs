@@ -256,8 +256,9 @@ fn ollama_refuses_a_conversation_instead_of_cutting_it() {
     }
     let copy = clerk(&["[model.default]\nuses = 'openai/m'\nurl = 'http://localhost:11434/v1'"]);
     let refusal = manes_runtime::manifest::Manifest::read(&copy.manifest())
-        .unwrap_err()
-        .to_string();
+        .unwrap()
+        .check_rules(&manes_policy::grants::Catalog::new())
+        .unwrap_err();
     assert!(refusal.contains("uses = \"ollama/m\""), "{refusal}");
 }
 

@@ -22,6 +22,7 @@ impl Shop {
         let api = Mock::new(
             |request| match request.line.split(['/', ' ']).nth(2).unwrap() {
                 "binary" => Reply::json(200, "\0\0"),
+                "silent" => Reply::json(502, ""),
                 "latin" => Reply {
                     body: b"caf\xe9 au lait".to_vec(),
                     ..Reply::json(200, "")
@@ -63,6 +64,7 @@ impl Shop {
             ("get", "latin"),
             ("post", "pay"),
             ("post", "broken"),
+            ("post", "silent"),
         ] {
             paths[format!("/{name}")] = json!({ method: { "operationId": name } });
         }
@@ -141,9 +143,26 @@ fn a_write_without_its_answer_is_done_for_a_workflow() {
     ] {
         let shop = Shop::new(&format!("[workflow.w]\nsteps = [{steps}]"));
         let ran = shop.run("w", "{}").exits(exit);
-        assert_eq!(ran.stderr.contains(NOT_WHOLE), exit != 0, "{}", ran.stderr);
+        assert!(ran.stderr.contains(NOT_WHOLE), "{}", ran.stderr);
         assert_eq!(shop.vault.calls(), [called], "{steps}");
         assert_eq!(shop.api.requests().len(), 1, "{steps}");
+    }
+}
+
+#[test]
+fn a_confirmation_lets_a_workflow_go_on_and_is_no_input_of_a_tool() {
+    for (input, exit, saved) in [(", input = {}", 0, 1), ("", 3, 0)] {
+        let shop = Shop::new(&format!(
+            "[workflow.w]\nsteps = [{{ do = 'api/silent', input = {{}} }}, {{ do = 'vault/save'{input} }}]"
+        ));
+        shop.run("w", "{}").exits(3);
+        manes(&shop.desk, "retry --all").run();
+        let question = listed(&shop.desk, "answer", "id").remove(0);
+        manes(&shop.desk, &format!("answer {question} done")).exits(exit);
+        assert_eq!(
+            (shop.api.requests().len(), shop.vault.calls().len()),
+            (1, saved)
+        );
     }
 }
 

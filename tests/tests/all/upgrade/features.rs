@@ -208,6 +208,10 @@ fn cosignatures_sums_and_kept_messages_of_0_6_continue() {
 fn a_conflict_of_0_6_still_uses_up_no_attempt() {
     let release = Release::copy("0.6.0-conflicts");
     let checkpoint = release.checkpoint();
+    let manifest = fs::read_to_string(release.desk.manifest()).expect("the manifest");
+    release
+        .desk
+        .write_manifest(&format!("retry_for = 'off'\n{manifest}"));
     // The agent fails after the approval, and gets two attempts besides the one that lost the conflict.
     release.approve().exits(3);
     let flow = release.flow("contested");
