@@ -181,8 +181,7 @@ fn manifest() -> &'static Manifest {
     MANIFEST.get_or_init(|| {
         let with_grants = |host: TestHost| {
             host.publish("a.>")
-                .http("PUT 127.0.0.1:8080/")
-                .http("POST 127.0.0.1:8080/")
+                .line("http = [{ request = 'PUT 127.0.0.1:8080/', on-unknown = 'repeat' }, 'POST 127.0.0.1:8080/']")
                 .limits("deadline_ms = 5000")
                 .attempts(5)
         };

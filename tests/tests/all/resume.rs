@@ -2,7 +2,7 @@
 //!
 //! Goal: an attempt resumes where its record ends, with its original deployment and without the
 //! grants that were revoked since. An attempt that cannot be resumed is closed and retried. A write
-//! is repeated only if its method or its grant allows it. Method: copies of a ledger's folder,
+//! is repeated only if its grant allows it. Method: copies of a ledger's folder,
 //! taken while an attempt waits for a response, and hosts that open these copies with other
 //! manifests.
 
@@ -266,7 +266,7 @@ async fn an_attempt_is_not_resumed_if_its_folder_capability_or_config_changed() 
 }
 
 /// A resumed attempt calls its capability again. Writes that the capability made itself are
-/// repeated only if their method or their grant allows it.
+/// repeated only if their grant allows it.
 #[tokio::test]
 async fn a_resumed_attempt_does_not_repeat_writes_of_its_capability() -> Result<()> {
     for call in ["fetch", "load"] {

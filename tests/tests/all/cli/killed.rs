@@ -22,7 +22,7 @@ pub(crate) const KILLS_IN_A_ROW: usize = 3;
 fn desk(server: &TestServer) -> Desk {
     let script = components::path("script");
     let manifest = format!(
-        "results = [\"a.out\"]\n[agent.a]\ncomponent = {:?}\nsubscribe = [\"a.do\"]\npublish = [\"a.out\"]\nhttp = [\"PUT {}/\"]\n",
+        "results = [\"a.out\"]\n[agent.a]\ncomponent = {:?}\nsubscribe = [\"a.do\"]\npublish = [\"a.out\"]\nhttp = [{{ request = \"PUT {}/\", on-unknown = \"repeat\" }}]\n",
         script.display().to_string(),
         server.authority()
     );

@@ -51,7 +51,7 @@ struct TwoHosts {
 impl TwoHosts {
     fn start(ledger: String, http: &TestServer) -> Self {
         let grants = format!(
-            "http = [\"PUT {}/\"]\nhosts = \"all\"\nconcurrency = 16\n",
+            "http = [{{ request = \"PUT {}/\", on-unknown = \"repeat\" }}]\nhosts = \"all\"\nconcurrency = 16\n",
             http.authority()
         );
         let (first, leader, second) = two_machines(&ledger, &grants);

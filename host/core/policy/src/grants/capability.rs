@@ -285,9 +285,8 @@ pub(super) struct CapabilityGrantTable {
     /// declares.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     effects: BTreeMap<String, Effect>,
-    /// Handling of a write with an unknown outcome: it is retried, it fails, or it waits for `manes answer`. Default
-    /// for HTTP requests: idempotent methods are retried, other methods fail. Default for capabilities: the write
-    /// fails.
+    /// Handling of a write with an unknown outcome: it is retried, it fails, or it waits for `manes answer`. By
+    /// default, it fails, and only a request that reads is retried.
     #[serde(default)]
     on_unknown: OnUnknown,
 }

@@ -395,9 +395,8 @@ impl<'de> Deserialize<'de> for HttpGrant {
 pub(super) struct HttpGrantTable {
     #[cfg_attr(feature = "schema", schemars(pattern(super::schema::REQUEST)))]
     request: String,
-    /// Handling of a write with an unknown outcome: it is retried, it fails, or it waits for `manes answer`. Default
-    /// for HTTP requests: idempotent methods are retried, other methods fail. Default for capabilities: the write
-    /// fails.
+    /// Handling of a write with an unknown outcome: it is retried, it fails, or it waits for `manes answer`. By
+    /// default, it fails, and only a request that reads is retried.
     on_unknown: Option<OnUnknown>,
 }
 

@@ -411,8 +411,8 @@ impl Grants {
 
     /// The handling of a write with an unknown outcome, as the grant that covers the write sets it. If several
     /// grants may have allowed the write, because they have conditions, the most cautious setting counts.
-    /// Without a setting, a request follows the guarantees of its method (RFC 9110, section 9.2.2), and a write
-    /// to a file is repeated.
+    /// Without a setting, only a request that reads is repeated: a second `PUT` could undo what others have done since.
+    /// A write to a file gets here too, and the host then looks at the file.
     #[must_use]
     pub fn on_unknown(&self, facts: &CallFacts) -> OnUnknown {
         match facts {
@@ -428,7 +428,7 @@ impl Grants {
             }
             CallFacts::Http { method, .. } => {
                 let of_method = match method.as_str() {
-                    "GET" | "HEAD" | "OPTIONS" | "TRACE" | "PUT" | "DELETE" => OnUnknown::Repeat,
+                    "GET" | "HEAD" | "OPTIONS" | "TRACE" => OnUnknown::Repeat,
                     _ => OnUnknown::Fail,
                 };
                 let covering = covering(&self.http, |grant| grant.matches(facts));
@@ -970,14 +970,14 @@ mod tests {
             port: 443,
             path: "/".into(),
         };
-        for method in ["GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"] {
+        for method in ["GET", "HEAD", "OPTIONS", "TRACE"] {
             assert_eq!(
                 full().on_unknown(&request(method)),
                 OnUnknown::Repeat,
                 "{method}"
             );
         }
-        for method in ["POST", "PATCH", "CONNECT", "get", "BREW"] {
+        for method in ["POST", "PUT", "DELETE", "PATCH", "CONNECT", "get", "BREW"] {
             assert_eq!(
                 full().on_unknown(&request(method)),
                 OnUnknown::Fail,
