@@ -28,7 +28,7 @@ class Staff:
     async def get(self, path: str) -> Any:
         return await self.hosts.cluster.ask(path, seconds=60)
 
-    async def post(self, path: str, **body: str) -> bool:
+    async def post(self, path: str, **body: str | bool) -> bool:
         """Returns False if the request no longer fits, for example because a killed host had recorded it."""
         cluster = self.hosts.cluster
         try:
@@ -137,7 +137,7 @@ class OldStaff(Staff):
             await self.hosts.command(*advice[1].split(), "--answer", answer, "--timeout", "0", codes=FLOW_CODES)
             await self.post(f"{path}/dismiss")
         else:
-            self.counts["requeued letters"] += await self.post(f"{path}/requeue")
+            self.counts["requeued letters"] += await self.post(f"{path}/requeue", repeat_writes=True)
 
     async def resolve(self, letter: Letter, _unknown: set[str]) -> None:
         await self.post(f"/v1/decisions/{letter['activation']}", decision="give-up")

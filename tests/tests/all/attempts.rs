@@ -1,7 +1,7 @@
 //! Retries, dead letters, cancellation and pausing.
 //!
 //! Goal: attempts are counted in the ledger. A write that succeeded is not repeated; a write with
-//! an unknown outcome is repeated only if its method or its grant allows it. A dead letter can be
+//! an unknown outcome is repeated only if its grant allows it. A dead letter can be
 //! inspected and requeued, a flow can be cancelled, an agent can be paused. Method: scripts that
 //! fail in their first attempts, a capability that writes files, a server that counts requests, and
 //! hosts that are cut off: copies of a ledger's folder, taken while an attempt waits for a
@@ -189,13 +189,43 @@ async fn cut_off(
 }
 
 #[tokio::test]
-async fn a_request_whose_outcome_is_unknown_is_repeated_only_if_its_method_allows() -> Result<()> {
+async fn a_put_or_a_delete_whose_outcome_is_unknown_is_not_repeated() -> Result<()> {
+    for method in ["PUT", "DELETE"] {
+        let server = TestServer::start().await?;
+        let build = || {
+            TestHost::script()
+                .attempts(5)
+                .http(&format!("* {}/", server.authority()))
+        };
+        let elsewhere = tempfile::tempdir()?;
+        let script = json!([["http", method, server.url("/hang")]]);
+        let (restarted, submitted, _folder, _host) =
+            cut_off(&server, build, &script, elsewhere.path()).await?;
+        let flow = restarted.wait_for_end(&submitted).await?;
+        ensure!(
+            statuses(&flow) == [(1, "interrupted"), (2, "unknown")] && server.requests().len() == 1,
+            "{}",
+            view::describe(&flow)
+        );
+        let letter = flow.activations[1].activation;
+        let refused = restarted.host.requeue(letter, false, "client/tests").await;
+        ensure!(
+            matches!(&refused, Err(HostError::WouldRepeat { writes }) if writes[0].starts_with(method)),
+            "{refused:?}"
+        );
+        restarted.stop().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_request_whose_outcome_is_unknown_is_repeated_only_if_its_grant_allows() -> Result<()> {
     let server = TestServer::start().await?;
     let build = || {
-        TestHost::script()
-            .attempts(5)
-            .http(&format!("PUT {}/", server.authority()))
-            .http(&format!("POST {}/", server.authority()))
+        TestHost::script().attempts(5).line(&format!(
+            "http = [{{ request = 'PUT {0}/', on-unknown = 'repeat' }}, 'POST {0}/']",
+            server.authority()
+        ))
     };
     // POST: not repeated, and reported as unknown.
     let elsewhere = tempfile::tempdir()?;
@@ -449,7 +479,7 @@ async fn a_dead_letter_is_requeued_once_and_survives_a_restart() -> Result<()> {
         .await?;
     let submitted = host
         .host
-        .requeue(dead[0].activation, "client/tests")
+        .requeue(dead[0].activation, false, "client/tests")
         .await?;
     let requeued = host.wait_for_end(&submitted).await?;
     ensure!(requeued.flow == flow.flow);
@@ -459,7 +489,10 @@ async fn a_dead_letter_is_requeued_once_and_survives_a_restart() -> Result<()> {
         .map(|a| (a.generation, a.attempt))
         .collect();
     ensure!(attempts == [(0, 1), (1, 1)], "{attempts:?}");
-    let second_requeue = host.host.requeue(dead[0].activation, "client/tests").await;
+    let second_requeue = host
+        .host
+        .requeue(dead[0].activation, false, "client/tests")
+        .await;
     ensure!(
         matches!(second_requeue, Err(HostError::NotDead { .. })),
         "{second_requeue:?}"

@@ -233,6 +233,7 @@ async fn fork(host: &Host) -> Result<()> {
                 call: PAYMENT,
                 answer: None,
                 with_workflow: false,
+                repeat_writes: true,
                 wait_ms: None,
             };
             host.fork(attempt.activation, &request, "client/test")

@@ -187,10 +187,23 @@ pub struct AnswerView {
     pub time: String,
 }
 
-/// How to retry or requeue a dead letter.
+/// How to retry a dead letter.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RetryRequest {
+    /// Maximum time to wait for the end of the flow, in milliseconds. Without it, the host answers
+    /// as soon as the retry is recorded.
+    #[serde(default)]
+    pub wait_ms: Option<u64>,
+}
+
+/// How to requeue a dead letter.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RequeueRequest {
+    /// Must be true if the agent or its tasks have written for this event.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repeat_writes: bool,
     /// Maximum time to wait for the end of the flow, in milliseconds. Without it, the host answers
     /// as soon as the requeue is recorded.
     #[serde(default)]
@@ -248,6 +261,9 @@ pub struct ForkRequest {
     /// If true, a workflow that has waited for the attempt continues with the new result.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub with_workflow: bool,
+    /// Must be true if the fork may make a write of the original flow again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repeat_writes: bool,
     /// Maximum time to wait for the end of the new flow, in milliseconds. Without it, the host answers as soon as
     /// the fork is recorded.
     #[serde(default)]

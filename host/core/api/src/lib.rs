@@ -51,7 +51,7 @@ pub use ledger::{
 };
 pub use letters::{
     AnswerView, ChangeError, DeadLetter, Decision, DecisionRequest, ForkRequest, InputView,
-    MessageView, PersonSignature, QuestionView, RequeueRequest, WriteView,
+    MessageView, PersonSignature, QuestionView, RequeueRequest, RetryRequest, WriteView,
 };
 pub use memory::{ChangeMemoryRequest, MemoryEntryView, MemoryQuery};
 pub use quality::{BehaviorView, CaseFile, ScoreRequest, ScoreView, TraitView};

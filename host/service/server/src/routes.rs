@@ -272,11 +272,12 @@ fn work_routes() -> Vec<Route<Arc<HostState>>> {
             .about("The smallest manifest under which the flow would have run in the same way."),
         post("/v1/dead-letters/{activation}/retry", Operate, letters::retry).about("Continues a dead letter from its records, without \
                     repeating a write. The error is `wrong-state` if it is no dead letter, or if its thread or workflow has moved on."),
-        post("/v1/dead-letters/{activation}/requeue", Operate, events::requeue).about("Runs a dead letter again from the start, and so repeats its writes. \
-                    Any other activation gives `wrong-state`."),
+        post("/v1/dead-letters/{activation}/requeue", Operate, events::requeue).about("Runs a dead letter again from the start. \
+                    The error is `wrong-state` if it is no dead letter, or if it has written and `repeat_writes` is not set."),
         post("/v1/dead-letters/{activation}/dismiss", Operate, events::dismiss).about("Gives up a dead letter."),
         post("/v1/forks/{activation}", Operate, events::fork).about("Runs an attempt again from one of its calls, in a new flow. \
-                    The error is `refused` if the attempt has no such call, the answer does not fit the call, or the agent is not in the manifest."),
+                    The error is `refused` if the attempt has no such call, the answer does not fit the call, or the agent is not in the manifest. \
+                    It is `wrong-state` if the fork may repeat a write and `repeat_writes` is not set."),
         get("/v1/usage", Read, usage::show).about("Cost, flows, failures and waiting times over time, by agent and by user."),
         get("/v1/baselines", Read, quality::behaviors).about("Compares the last attempts of each agent with its baseline."),
         post("/v1/baselines/{agent}", Operate, quality::set_baseline).about("Makes the last attempts of an agent its baseline. \

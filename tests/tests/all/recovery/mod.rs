@@ -3,6 +3,7 @@
 //! The model never repeats its words, so a request that is decided anew has another idempotency key. The shop counts the refunds.
 
 mod once;
+mod requeue;
 mod restore;
 mod retry;
 mod turns;

@@ -155,6 +155,13 @@ pub enum HostError {
         activation: ActivationId,
         why: &'static str,
     },
+    /// A requeue or a fork would repeat these writes, and nobody has asked for that.
+    #[error(
+        "this would repeat writes that may have taken effect ({}); if that is intended, send \
+         \"repeat_writes\": true. A retry repeats no write",
+        writes.join("; ")
+    )]
+    WouldRepeat { writes: Vec<String> },
     #[error("the dead letter {} is not retried: {why}", activation.short())]
     NotRetried {
         activation: ActivationId,

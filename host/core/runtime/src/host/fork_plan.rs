@@ -5,13 +5,14 @@
 use crate::activation::task_calls::known;
 use crate::activation::undoing;
 use crate::attempt_record::{AttemptRecord, attempts_of};
-use crate::query::FlowRecord;
+use crate::query::{self, CallView, FlowRecord};
 use manes_engine::shared::inherited_tasks::key_in_fork;
 use manes_files::WorkspaceError;
 use manes_files::history::{CallId, FlowHistory};
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::record::EndStatus;
 use manes_ledger::records::Records;
+use manes_policy::classifier::MODELS;
 
 /// An attempt, and the call from which it continues.
 #[derive(Debug, Clone, Copy)]
@@ -197,6 +198,28 @@ impl<'a> ForkPlan<'a> {
             }
         }
         Ok(mixed)
+    }
+
+    /// The writes of the original flow that the fork may make again.
+    #[must_use]
+    pub fn repeated_writes(&self) -> Vec<CallView> {
+        let flow = self.chosen.attempt.start.envelope.flow.unwrap_or_default();
+        let views = query::view(flow, self.flow).activations;
+        let mut writes = Vec::new();
+        for (attempt, from) in self.repeated() {
+            let is_write = |call: &&CallView| {
+                call.parent.is_none()
+                    && call.call >= from
+                    && call.effect == "write"
+                    && !call.denied
+                    && !call.function.starts_with(MODELS)
+            };
+            let view = views
+                .iter()
+                .filter(|view| view.record == attempt.start.index);
+            writes.extend(view.flat_map(|view| &view.calls).filter(is_write).cloned());
+        }
+        writes
     }
 
     /// The effects of the fork that the writes of [`Self::repeated`] do not show.

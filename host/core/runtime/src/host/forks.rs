@@ -18,12 +18,26 @@ use manes_policy::classifier::TASKS;
 use manes_policy::function::{FunctionId, unversioned};
 use std::sync::Arc;
 
+/// Refuses a fork that may repeat a write, unless its request asks for that.
+fn check_writes(plan: &ForkPlan<'_>, request: &ForkRequest) -> Result<(), HostError> {
+    let writes = plan.repeated_writes();
+    if request.repeat_writes || writes.is_empty() {
+        return Ok(());
+    }
+    let writes = writes.iter();
+    let writes = writes.map(|write| format!("call {} of {}", write.call, write.function));
+    Err(HostError::WouldRepeat {
+        writes: writes.collect(),
+    })
+}
+
 impl Host {
     /// Runs an attempt again up to a call, with the recorded answers. This call gets the answer of the request, or
     /// is repeated. After it, the attempt continues live. It belongs to a new flow.
     ///
     /// # Errors
-    /// The activation has no such call or holds a handle there, the answer does not fit it, or an agent is not in the manifest any more.
+    /// The activation has no such call or holds a handle there, the answer does not fit it, an agent is not in the manifest any more,
+    /// or the fork would repeat a write unasked.
     pub async fn fork(
         &self,
         activation: ActivationId,
@@ -60,6 +74,7 @@ impl Host {
         {
             function.chosen(answer).map_err(cannot)?;
         }
+        check_writes(&plan, request)?;
         let erased = || cannot("the data of its event was erased".to_owned());
         let root = record.events.first().ok_or_else(erased)?;
 

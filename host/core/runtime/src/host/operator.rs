@@ -10,6 +10,7 @@ use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::record::{AnswerStatus, Envelope, Record, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::TOOLS;
+use manes_policy::function::WASI;
 
 impl Host {
     /// Cancels a flow: its running attempts are stopped and its waiting work is closed. Returns
@@ -77,10 +78,11 @@ impl Host {
     /// writes.
     ///
     /// # Errors
-    /// The activation is not a dead letter.
+    /// The activation is not a dead letter, or it has written and `repeat_writes` is false.
     pub async fn requeue(
         &self,
         activation: ActivationId,
+        repeat_writes: bool,
         principal: &str,
     ) -> Result<SubmissionReceipt, HostError> {
         // Decisions run one at a time, so that no dead letter is requeued twice.
@@ -88,9 +90,10 @@ impl Host {
         let ledger = &self.context.ledger;
         let not_dead = |why| HostError::NotDead { activation, why };
         let letter = query::dead_letter(ledger, activation)?;
-        let DeadLetter { agent, flow, .. } = letter.ok_or_else(|| {
+        let letter = letter.ok_or_else(|| {
             not_dead("it is not a dead letter; `manes dead` lists the dead letters")
         })?;
+        let (agent, flow) = (letter.agent.clone(), letter.flow);
         if agent.is_empty() {
             return Err(not_dead(super::kept::NO_EVENT));
         }
@@ -114,6 +117,12 @@ impl Host {
         }
         if let Some(user) = event.as_ref().and_then(|event| event.envelope.user) {
             self.check_user(user).await?;
+        }
+        if !repeat_writes {
+            let writes = query::repeated_by_requeue(ledger, &letter)?;
+            if !writes.is_empty() {
+                return Err(HostError::WouldRepeat { writes });
+            }
         }
         let generation = attempt.start.envelope.generation.unwrap_or_default();
         let key = event
@@ -187,13 +196,12 @@ impl Host {
                 possible: "`yes` and `no`",
             });
         }
-        let is_of_tool = |write: &Entry| {
-            write.leaf == about
-                && write
-                    .envelope
-                    .function
-                    .as_deref()
-                    .is_some_and(|function| function.starts_with(TOOLS))
+        let has_plain_result = |write: &Entry| {
+            let function = write.envelope.function.as_deref().unwrap_or_default();
+            let is_of_file = write.envelope.provider.as_deref() == Some(WASI)
+                && (function.starts_with("wasi:filesystem/") || function.starts_with("wasi:io/"))
+                && !function.ends_with("splice");
+            write.leaf == about && (is_of_file || function.starts_with(TOOLS))
         };
         // The host cannot make up a result of any other type.
         if status == AnswerStatus::Confirmed
@@ -201,11 +209,11 @@ impl Host {
                 .ledger()
                 .read_each(&[&work.earlier[..], &work.calls].concat())?
                 .iter()
-                .any(is_of_tool)
+                .any(has_plain_result)
         {
             return Err(HostError::OtherAnswer {
                 activation,
-                possible: "`repeat` and `give-up`, because `done` confirms only the call of a tool",
+                possible: "`repeat` and `give-up`, because `done` confirms only the call of a tool or a write to a file",
             });
         }
         let (key, flow) = (work.event, work.flow);

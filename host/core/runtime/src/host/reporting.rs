@@ -42,6 +42,7 @@ const fn code(error: &HostError) -> ErrorCode {
         | HostError::Memory(MemoryError::Forgotten)
         | HostError::NotDead { .. }
         | HostError::NotRetried { .. }
+        | HostError::WouldRepeat { .. }
         | HostError::NotWaiting { .. }
         | HostError::OtherAnswer { .. } => ErrorCode::WrongState,
         HostError::EventSize { .. } => ErrorCode::TooLarge,

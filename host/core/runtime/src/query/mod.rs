@@ -10,6 +10,7 @@ mod gather;
 mod open_work;
 mod progress;
 mod questions;
+mod requeue;
 mod scores;
 mod search;
 mod select;
@@ -40,6 +41,7 @@ pub use manes_api::{
 };
 pub use progress::{Cursor, FlowProgress};
 pub use questions::obstacle_to_change;
+pub use requeue::repeated_by_requeue;
 pub use scores::{score, scores};
 pub use search::FlowSearch;
 pub use search::GOOD_SCORE;

@@ -246,11 +246,14 @@ pub(crate) async fn requeue(
         name: principal, ..
     }: Principal,
     Path(id): Path<String>,
-    Json(RequeueRequest { wait_ms }): Json<RequeueRequest>,
+    Json(request): Json<RequeueRequest>,
 ) -> Result<Json<SubmitReply>, RouteError> {
     let activation = activation(&state, id).await?;
-    let receipt = state.host.requeue(activation, &principal).await?;
-    finish(&state, &receipt, wait_ms).await
+    let receipt = state
+        .host
+        .requeue(activation, request.repeat_writes, &principal)
+        .await?;
+    finish(&state, &receipt, request.wait_ms).await
 }
 
 pub(crate) async fn dismiss(

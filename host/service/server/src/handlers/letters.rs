@@ -7,7 +7,7 @@ use crate::principal::{DASHBOARD, Principal};
 use crate::state::{HostState, LedgerState};
 use axum::extract::{Path, State};
 use manes_api::{
-    DeadLetter, Decision, DecisionRequest, ErrorCode, PersonSignature, RequeueRequest, Scopes,
+    DeadLetter, Decision, DecisionRequest, ErrorCode, PersonSignature, RetryRequest, Scopes,
     SubmitReply,
 };
 use manes_format::ids::{ActivationId, PublicKey, unhex};
@@ -25,7 +25,7 @@ pub(crate) async fn retry(
     State(state): State<HostState>,
     client: Principal,
     Path(id): Path<String>,
-    Json(RequeueRequest { wait_ms }): Json<RequeueRequest>,
+    Json(RetryRequest { wait_ms }): Json<RetryRequest>,
 ) -> Result<Json<SubmitReply>, RouteError> {
     let activation = events::activation(&state, id).await?;
     let receipt = state.host.retry(activation, &client.name).await?;

@@ -13,8 +13,9 @@ use manes_api::{
     ApiError, ApplyReply, BehaviorView, ChangeMemoryRequest, CompactRequest, CompactionStep,
     DashboardLink, DecisionRequest, DeploymentsView, DriftReply, FlowSummary, FlowView, FlowsQuery,
     ForgetReply, ForgetRequest, ForkRequest, KeyReply, KeySignature, LoadReply, LoadRequest,
-    RecordView, RecordsQuery, RequeueRequest, RotateRequest, ScoreRequest, SubmitReply,
-    SubmitRequest, TextChunk, TokenReply, TokenRequest, TokenView, UnloadQuery, UnloadReply,
+    RecordView, RecordsQuery, RequeueRequest, RetryRequest, RotateRequest, ScoreRequest,
+    SubmitReply, SubmitRequest, TextChunk, TokenReply, TokenRequest, TokenView, UnloadQuery,
+    UnloadReply,
 };
 use manes_api::{
     CheckpointReply, DeployRequest, RollbackRequest, UploadReply, UploadRequest, VersionReply,
@@ -42,7 +43,7 @@ impl HostClient {
     pub(crate) async fn retry(&self, activation: ActivationId) -> anyhow::Result<SubmitReply> {
         self.post(
             &format!("/v1/dead-letters/{activation}/retry"),
-            &RequeueRequest::default(),
+            &RetryRequest::default(),
         )
         .await
     }

@@ -8,9 +8,8 @@ use crate::progress::Progress;
 use crate::{context, render};
 use manes_api::{ActivationView, CallView, FlowView, ForkRequest};
 use manes_ledger::LedgerReader;
-use manes_policy::classifier::MODELS;
 use manes_runtime::host::fork_plan::ForkPlan;
-use manes_runtime::query::{self, FlowRecord, NamedId};
+use manes_runtime::query::{self, NamedId};
 use std::io::{BufRead as _, IsTerminal as _};
 
 /// Runs an attempt again from one of its calls, and prints the results of the new flow.
@@ -21,7 +20,7 @@ pub(crate) async fn fork(global: &Global, args: ForkArgs) -> anyhow::Result<Comm
             "--answer is not JSON: {error}; a text needs quotes, as in --answer '\"Oslo\"'"
         ))
     })?;
-    let (activation, with_workflow) = {
+    let (activation, with_workflow, writes) = {
         let reader = context::reader(global)?;
         let activation = find(&reader, &args.id, args.call)?.activation;
         let record = query::gather_around(&reader, activation)?;
@@ -33,18 +32,22 @@ pub(crate) async fn fork(global: &Global, args: ForkArgs) -> anyhow::Result<Comm
                 plan.with_workflows()
             }
         });
+        let writes = plan.as_ref().map(ForkPlan::repeated_writes);
+        let writes = writes.unwrap_or_default();
         if let (Some(plan), false) = (&plan, args.yes) {
-            confirm_effects(plan, &record)?;
+            confirm_effects(plan, &writes)?;
         }
         (
             activation,
             plan.is_some_and(|plan| !plan.workflows.is_empty()),
+            writes,
         )
     };
     let request = ForkRequest {
         call: args.call,
         answer,
         with_workflow,
+        repeat_writes: !writes.is_empty(),
         wait_ms: Some(args.timeout.saturating_mul(1000)),
     };
     let host = HostClient::open(global).await?;
@@ -60,16 +63,7 @@ pub(crate) async fn fork(global: &Global, args: ForkArgs) -> anyhow::Result<Comm
 }
 
 /// Asks before a fork that can change something twice.
-fn confirm_effects(plan: &ForkPlan<'_>, record: &FlowRecord) -> anyhow::Result<()> {
-    let flow = plan.chosen.attempt.start.envelope.flow.unwrap_or_default();
-    let views = query::view(flow, record).activations;
-    let mut repeated = Vec::new();
-    for (attempt, from) in plan.repeated() {
-        let view = views
-            .iter()
-            .filter(|view| view.record == attempt.start.index);
-        repeated.extend(view.flat_map(writes).filter(|call| call.call >= from));
-    }
+fn confirm_effects(plan: &ForkPlan<'_>, repeated: &[CallView]) -> anyhow::Result<()> {
     let warnings = plan.warnings();
     if repeated.is_empty() && warnings.is_empty() {
         return Ok(());
@@ -80,11 +74,13 @@ fn confirm_effects(plan: &ForkPlan<'_>, record: &FlowRecord) -> anyhow::Result<(
     for warning in warnings {
         print_note!("{warning}");
     }
-    let what = "the original flow has made these writes, and the fork may repeat them:";
-    match repeated.is_empty() {
-        true => ask_to_continue(),
-        false => confirm(what, &repeated),
+    if !repeated.is_empty() {
+        print_note!("the original flow has made these writes, and the fork may repeat them:");
     }
+    for call in repeated {
+        print_note!("  {}", render::call(call, render::Style::plain()));
+    }
+    ask_to_continue()
 }
 
 /// Finds the last attempt that has made the call.
@@ -127,27 +123,6 @@ pub(super) fn find(reader: &LedgerReader, id: &str, number: u64) -> anyhow::Resu
 fn chosen_call(attempt: &ActivationView, number: u64) -> Option<&CallView> {
     let mut calls = attempt.calls.iter();
     calls.find(|call| call.parent.is_none() && call.call == number)
-}
-
-/// The calls of an attempt that have changed something outside.
-pub(super) fn writes(attempt: &ActivationView) -> impl Iterator<Item = &CallView> {
-    let is_write = |call: &&CallView| {
-        call.parent.is_none()
-            && call.effect == "write"
-            && !call.denied
-            && !call.function.starts_with(MODELS)
-    };
-    attempt.calls.iter().filter(is_write)
-}
-
-/// Lists writes that a command may repeat, and asks.
-pub(super) fn confirm(what: &str, writes: &[&CallView]) -> anyhow::Result<()> {
-    print_note!("{what}");
-    let style = render::Style::plain();
-    for call in writes {
-        print_note!("  {}", render::call(call, style));
-    }
-    ask_to_continue()
 }
 
 /// Fails unless a person at the terminal agrees.

@@ -5,11 +5,11 @@ use super::dead::{DEAD, find_letter};
 use super::fork;
 use crate::args::{AgentArgs, CancelArgs, Global, RequeueArgs};
 use crate::client::HostClient;
-use crate::exit::{CommandExit, usage};
+use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{context, render};
-use manes_api::{ActivationView, CallView, ForkRequest, RequeueRequest, SubmitReply};
+use manes_api::{ActivationView, ForkRequest, RequeueRequest, SubmitReply};
 use manes_format::ids::{ActivationId, FlowId};
 use manes_format::record::EndStatus;
 use manes_ledger::Entry;
@@ -18,8 +18,6 @@ use manes_runtime::query;
 use manes_workflow::Team;
 use std::time::Duration;
 
-/// The interfaces for files.
-const FILES: &str = "wasi:filesystem/";
 /// How often a command looks whether a cancelled flow has ended.
 const CANCEL_CHECKS: u32 = 50;
 /// The time between two of these looks.
@@ -29,34 +27,24 @@ const UNDO_MS_MAX: u64 = 120_000;
 
 /// Requeues a dead letter, and waits for the end of its flow.
 pub(crate) async fn requeue(global: &Global, args: RequeueArgs) -> anyhow::Result<CommandExit> {
-    let activation = {
+    let (activation, repeat_writes) = {
         let reader = context::reader(global)?;
         let letters = query::dead(&reader)?;
         let letter = find_letter(&letters, &args.id, &DEAD)?;
-        if letter.status == EndStatus::Unknown.name() && !args.yes {
-            return Err(usage(format!(
-                "{}. `manes requeue` would make this write again, even if it took effect; add --yes if this is \
-                 intended",
-                letter.message
-            )));
-        }
-        if !args.yes {
-            let attempts = query::gather_activation(&reader, letter.activation)?;
-            let flow = query::view(letter.flow, &attempts);
-            let attempts = flow.activations.iter();
-            // A file is written again with the same content.
-            let writes = attempts
-                .flat_map(fork::writes)
-                .filter(|call| call.status == "returned" && !call.function.starts_with(FILES));
-            let writes: Vec<&CallView> = writes.collect();
-            if !writes.is_empty() {
-                let what = "the agent has made these writes, and `manes requeue` repeats them (`manes retry` does not):";
-                fork::confirm(what, &writes)?;
+        let writes = query::repeated_by_requeue(&reader, letter)?;
+        if !args.yes && !writes.is_empty() {
+            print_note!(
+                "`manes requeue` would make these writes again, even if they took effect (`manes retry` does not):"
+            );
+            for write in &writes {
+                print_note!("  {}", render::plain(write));
             }
+            fork::ask_to_continue()?;
         }
-        letter.activation
+        (letter.activation, !writes.is_empty())
     };
     let request = RequeueRequest {
+        repeat_writes,
         wait_ms: Some(args.timeout.saturating_mul(1000)),
     };
     let host = HostClient::open(global).await?;
@@ -183,6 +171,7 @@ async fn unfinished_workflows(
             call: parked.call,
             answer: Some(answer),
             with_workflow: false,
+            repeat_writes: true,
             wait_ms: Some(UNDO_MS_MAX),
         };
         is_left.then_some((attempt.start.envelope.activation?, request))
