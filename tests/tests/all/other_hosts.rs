@@ -239,6 +239,7 @@ fn blobs_pass_through_the_streams_of_a_capability() {
         ),
     )
     .ok();
+    desk.write_manifest(&(section("m", "limits = { recorded_mib = 1 }") + BLOBS));
     let large = send(&desk, "m", "get a/b.txt 0 999999").json();
     manes(
         &desk,

@@ -244,6 +244,24 @@ impl AttemptTask {
         })
     }
 
+    /// The recorded calls that have reached their providers.
+    fn served(&self, deployment: &Deployment, kept: &Kept) -> ServedCalls {
+        let earlier = self.earlier.iter();
+        let earlier = earlier.filter(|entry| entry.envelope.attempt != Some(self.attempt));
+        let begun = self.begun.iter().flat_map(|begun| &begun.calls);
+        let copied = self.fork.as_ref().map(|fork| fork.attempt.as_slice());
+        // A new attempt can create the handles again, but people would then have answered in vain.
+        let mut grants = deployment.active_grants.iter().chain([&deployment.grants]);
+        let keeps_handles = grants.any(|grants| grants.need_approvals()) || kept.has_inquiries();
+        let records = earlier.chain(begun);
+        ServedCalls::of(
+            records,
+            self.attempt,
+            copied.unwrap_or_default(),
+            keeps_handles,
+        )
+    }
+
     /// True if the attempt undoes the steps of a workflow that the host has ended.
     fn is_undoing(&self) -> bool {
         let copied = self.fork.iter().flat_map(|fork| fork.attempt.first());
@@ -356,6 +374,7 @@ pub async fn execute(
     let begun = task.begun.iter().flat_map(|begun| &begun.calls);
     let copied = task.fork.iter().flat_map(|fork| &fork.attempt);
     let kept = Kept::recorded(task.earlier.iter().chain(begun).chain(copied));
+    let served = task.served(deployment, &kept);
     let rules = EndRules::of(&task, deployment);
     let root = deployment
         .need_evidence()
@@ -378,17 +397,6 @@ pub async fn execute(
     };
     let prefix = task.begun.map(|begun| RecordedPrefix {
         was_dropped: task.was_dropped,
-        // Restoring providers takes time and memory. It is worth that where people would otherwise have answered in vain.
-        served: match deployment
-            .active_grants
-            .iter()
-            .chain([&deployment.grants])
-            .any(|grants| grants.need_approvals())
-            || subject.kept.has_inquiries()
-        {
-            true => ServedCalls::of(&begun.calls),
-            false => ServedCalls::forgotten(&begun.calls),
-        },
         ..prefix(begun, fork.clone())
     });
     let missing = prefix.as_ref().and_then(|prefix| prefix.missing.clone());
@@ -411,6 +419,7 @@ pub async fn execute(
             }
         }
     };
+    let journal = journal.with_served(served);
     if is_start_durable {
         journal.durable().await?;
     }

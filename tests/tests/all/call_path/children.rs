@@ -66,12 +66,16 @@ async fn calls_of_a_capability_name_their_parent_and_their_principal() -> Result
 }
 
 #[tokio::test]
-async fn a_childs_body_over_four_kib_is_committed_to_and_not_kept() -> Result<()> {
-    let host = with_echo().start_memory().await?;
+async fn a_childs_large_body_is_only_committed_to_beyond_an_eighth_of_the_limit() -> Result<()> {
+    let host = TestHost::script()
+        .limits("recorded_mib = 1")
+        .grant_capability("fixture:echo/echo")
+        .capability("echo", "echo");
+    let host = host.start_memory().await?;
     let flow = host
         .run(&json!([
-            ["echo-say", 100],
             ["echo-say", 10_000],
+            ["echo-say", 140_000],
             ["echo-bytes", 10_000]
         ]))
         .await?;
@@ -85,13 +89,13 @@ async fn a_childs_body_over_four_kib_is_committed_to_and_not_kept() -> Result<()
     ensure!(lines.len() == 2, "{}", lines.len());
     let short = lines[0];
     let long = lines[1];
-    ensure!(short.body.is_some() && short.envelope.body.is_some_and(|body| body.length < 4096));
+    ensure!(short.body.is_some() && short.envelope.body.is_some_and(|body| body.length > 10_000));
     ensure!(
         long.body.is_none(),
-        "a child's body of more than 4 KiB is kept"
+        "a child's body beyond the limit is kept"
     );
     ensure!(
-        long.envelope.body.is_some_and(|body| body.length > 10_000),
+        long.envelope.body.is_some_and(|body| body.length > 140_000),
         "its commitment is missing"
     );
     // The bodies of the agent's own calls are kept, regardless of their size.

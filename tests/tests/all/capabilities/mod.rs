@@ -11,6 +11,7 @@ mod claims;
 pub(crate) mod grants;
 mod hotload;
 mod loads;
+mod state;
 pub(crate) mod values;
 mod versions;
 

@@ -7,4 +7,5 @@
 
 mod escapes;
 mod granted;
+mod repeats;
 mod rights;

@@ -59,9 +59,13 @@ fn a_resource_keeps_its_state_over_approvals_and_no_write_is_repeated() {
 
 #[test]
 fn nobody_is_asked_if_the_agent_could_not_continue() {
-    let desk = with_echo(WRITING, "");
-    // The ledger does not keep such a large call of a capability.
-    let script = json!([["echo-say", 9000], ["counter", 1, [100]], ["report", "out"]]);
+    let desk = with_echo(&format!("{WRITING}\nlimits = {{ recorded_mib = 1 }}"), "");
+    // Under this limit, the ledger does not keep such a large call of a capability.
+    let script = json!([
+        ["echo-say", 200_000],
+        ["counter", 1, [100]],
+        ["report", "out"]
+    ]);
     assert!(
         run(&desk, script.clone())
             .exits(3)

@@ -3,6 +3,7 @@
 use super::HandleTable;
 use super::approval::named;
 use super::boxed::boxed;
+use super::components::{Answer, Histories};
 use super::debug::Debugging;
 use super::open::OpenCalls;
 use super::perform::{Begun, UNRECORDED};
@@ -60,7 +61,7 @@ pub struct CallPath {
     /// The grants of a deployment that has become active since, as of the last write or call of a tool.
     pub(super) newer_grants: Option<Arc<Grants>>,
     limits: Limits,
-    classifier: CallClassifier,
+    pub(super) classifier: CallClassifier,
     /// The texts from which arguments may come, if a grant has a condition about that.
     pub(super) evidence: Option<Evidence>,
     /// Counts equal writes. The count is part of the idempotency key.
@@ -82,6 +83,7 @@ pub struct CallPath {
     pub(super) open: OpenCalls,
     pub(super) absence: Absence,
     pub(super) resources: Resources,
+    pub(super) histories: Histories,
     pub(super) snippet: SnippetRole,
     pub(super) wishes: ModelWishes,
     pub(super) debugging: Debugging,
@@ -132,6 +134,7 @@ impl CallPath {
             open: OpenCalls::default(),
             absence: Absence::default(),
             resources: Resources::default(),
+            histories: Histories::default(),
             snippet: SnippetRole::None,
             wishes: ModelWishes::default(),
             debugging: Debugging::default(),
@@ -347,7 +350,7 @@ impl CallPath {
         let mut is_made = false;
         let outcome = match answer {
             JournalAnswer::Recorded(recorded) => {
-                self.take_recorded(&call, classification, &args, &recorded)?;
+                let key = self.take_recorded(&call, classification, &args, &recorded)?;
                 boxed(|| self.repeat_output(&call, &args)).await;
                 let outcome = self.replayed(function, &recorded)?;
                 self.recall(&function.id, &args, outcome.as_ref());
@@ -357,9 +360,11 @@ impl CallPath {
                         .await
                         .map_err(|failure| blame(failure, BASE))?;
                 }
+                let source = Answer::Recorded(recorded.position);
+                self.note_missed(function, (&call, key), (&args, outcome.as_ref()), source);
                 is_made = self.keep_for_restoring(
                     function,
-                    &call,
+                    (&call, recorded.position),
                     classification,
                     &args,
                     outcome.as_ref(),

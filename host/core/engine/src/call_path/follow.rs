@@ -21,7 +21,7 @@ impl CallPath {
     pub(super) fn answer_as_before(
         &mut self,
         function: &InterfaceFunction,
-        mut call: CallRecord<'_>,
+        call: &mut CallRecord<'_>,
         result: &[u8],
     ) -> Result<Option<Value>, AbortReason> {
         let shape = function.signature.result.as_ref();
@@ -29,7 +29,7 @@ impl CallPath {
         let outcome = outcome.map(|outcome| self.prior.adopt(outcome, call.number));
         call.earlier = Some(self.prior.start());
         let end = CallEnd::Reused(outcome.as_ref());
-        self.journal().outcome(&call, None, &end)?;
+        self.journal().outcome(call, None, &end)?;
         Ok(outcome)
     }
 
@@ -44,6 +44,13 @@ impl CallPath {
         let Classification { effect, facts } = classification;
         let effect = key.filter(|_| is_effect(&call.function, *effect, facts));
         if effect.is_some() {
+            if call
+                .parent
+                .is_some_and(|parent| self.journal().is_restoring(parent))
+            {
+                let why = format!("it would change {facts} again");
+                return Err(AbortReason::Interrupted(why));
+            }
             self.journal().subject().effects.count(call.agent_call());
         }
         let Some(why) = self.prior.objection(effect.as_ref(), args) else {

@@ -3,6 +3,8 @@
 use super::approval::CallApproval;
 use super::boxed::boxed;
 use super::call::{CallPath, blame};
+use super::components::Answer;
+use super::files::is_file_write;
 use super::once::Stepped;
 use super::refuse::Refusal;
 use super::run::{AnnouncedCall, ReadyCall, Request};
@@ -10,7 +12,7 @@ use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::scope::CallScope;
 use crate::journal::{CallEnd, CallRecord};
-use crate::provider::{ProviderSet, WASI};
+use crate::provider::{ProviderSet, WASI, is_capability};
 use crate::scheduling::gate::{Gate, GatePass};
 use crate::shared::arbiter::{OnceClaim, OnceStep};
 use crate::shared::spending::Reservation;
@@ -82,16 +84,18 @@ impl CallPath {
         if let Decision::Deny { .. } = decision {
             return self.deny(function, &call, decision).map(Begun::Answered);
         }
-        if let Err(ended) = Self::check_owners(&function.id, &call.provider, &args) {
+        let usable = Self::check_owners(&function.id, &call.provider, &args);
+        if let Err(ended) = usable.and_then(|()| self.check_not_lost(&function.id, &args)) {
             self.journal.outcome(&call, None, &CallEnd::Ended(&ended))?;
             return Err(ended);
         }
         let key = call.key.take();
         let key = key.or_else(|| self.is_keyed(&call).then(|| self.key(&call, &args)));
         if let Some(result) = before {
-            return self
-                .answer_as_before(function, call, &result)
-                .map(Begun::Answered);
+            let outcome = self.answer_as_before(function, &mut call, &result)?;
+            let answered = (args.as_slice(), outcome.as_ref());
+            self.note_missed(function, (&call, key), answered, Answer::Followed);
+            return Ok(Begun::Answered(outcome));
         }
         let asked = Asked {
             function,
@@ -119,6 +123,13 @@ impl CallPath {
         args: &mut Vec<Value>,
     ) -> Result<Admission, Halt> {
         self.follow_earlier_attempts(asked, call, args)?;
+        if is_file_write(call, &asked.classification.facts) {
+            let inspecting =
+                boxed(|| self.inspect_file_write(asked.function, call, asked.classification, args));
+            if let Some(outcome) = inspecting.await? {
+                return Err(Halt::Answered(Some(outcome)));
+            }
+        }
         self.await_open_calls(asked).await?;
         if !self.journal.is_replaying() {
             self.check_loop(call, asked.classification)?;
@@ -126,6 +137,10 @@ impl CallPath {
         }
         self.await_native_program(asked).await?;
         let approval = self.consult_people(asked, call, args).await?;
+        if is_capability(&call.provider) {
+            let restored = boxed(|| self.restore_component(call, args)).await;
+            restored.map_err(Refusal::End)?;
+        }
         self.take_shared(asked, call, args, approval).await
     }
 
@@ -141,9 +156,12 @@ impl CallPath {
             call.key = asked.key;
             // If `call.earlier` is set, the decision to repeat the call was already made.
             if call.earlier.is_none()
+                && !is_file_write(call, &asked.classification.facts)
                 && let Some(outcome) =
                     self.reuse_earlier_write(asked.function, call, asked.classification, args)?
             {
+                let answered = (args, outcome.as_ref());
+                self.note_missed(asked.function, (call, asked.key), answered, Answer::Reused);
                 return Err(Halt::Answered(outcome));
             }
         }

@@ -149,8 +149,23 @@ impl CallPath {
         } else {
             choice
         };
-        let choice = match choice.unwrap_or_default() {
-            _ if may_be_lost => OnUnknown::Ask,
+        let choice = match may_be_lost {
+            true => OnUnknown::Ask,
+            false => choice.unwrap_or_default(),
+        };
+        self.obey(choice, function, call, classification, reason)
+    }
+
+    /// Ends the attempt, unless `choice` says to repeat the write.
+    pub(super) fn obey(
+        &self,
+        choice: OnUnknown,
+        function: &FunctionId,
+        call: &CallRecord<'_>,
+        classification: &Classification,
+        reason: &'static str,
+    ) -> Result<(), AbortReason> {
+        let choice = match choice {
             OnUnknown::Fail if self.journal().is_retried() => OnUnknown::Ask,
             choice => choice,
         };

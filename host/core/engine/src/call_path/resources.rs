@@ -1,20 +1,20 @@
 //! The resources that a guest holds while its attempt waits for people.
 //!
-//! A waiting attempt keeps no instance, and neither do its providers. When it continues, each capability component gets the agent's
-//! recorded calls again, while the records answer its own calls. So it arrives at the same state and repeats no write. WASI builds the
-//! granted folders and an unsent request again. For any other resource, the event needs a new attempt, which has to create it anew.
+//! A waiting attempt keeps no instance, and neither do its providers. When it continues, [components](super::components) get their
+//! recorded calls again, and WASI builds the granted folders and an unsent request again. For any other resource, the event needs a new
+//! attempt, which has to create it anew.
 
-use super::approval::change_arguments;
+use super::boxed::boxed;
 use super::call::CallPath;
 use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
+use crate::journal::CallRecord;
 use crate::journal::scope::CallScope;
-use crate::journal::{CallRecord, Journal};
 use crate::provider::restore::{FOLDERS, PastCall};
 use crate::provider::{BASE, WASI};
-use crate::recorded::served::ServedCall;
+use crate::recorded::served::Source;
 use manes_format::value::{Handle, Value};
-use manes_policy::classifier::{CallFacts, Classification, Effect};
+use manes_policy::classifier::{CallFacts, Classification, Effect, HandleFacts};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::OnUnknown;
 use std::collections::{BTreeMap, HashSet};
@@ -27,6 +27,10 @@ pub(super) struct Resources {
     written: HashSet<Handle>,
     /// The recorded calls that each provider has to get again before the first live call.
     past: BTreeMap<String, Vec<PastCall>>,
+    /// Present while records answer the calls of a capability: the handles that it has got from their providers before.
+    real: Option<HashSet<Handle>>,
+    /// The handles that a restored capability holds, and that no provider knows.
+    lost: HashSet<Handle>,
 }
 
 /// The handles in some values, without those of the base world, which need no instance.
@@ -39,7 +43,7 @@ fn handles<'a>(values: impl IntoIterator<Item = &'a Value>) -> Vec<&'a Handle> {
 }
 
 fn is_file(handle: &Handle) -> bool {
-    handle.resource == "descriptor"
+    handle.resource.ends_with("/descriptor")
 }
 
 impl Resources {
@@ -68,48 +72,51 @@ impl Resources {
 }
 
 impl CallPath {
-    /// Keeps a recorded call for its provider. Returns false if no provider has served it, or if none will be restored.
+    /// True if a provider in native code can get a call again, and then returns the same handles.
+    fn can_redo(
+        &self,
+        provider: &str,
+        (function, call): (&FunctionId, &Classification),
+        (passed, returned): (&[&Handle], &[&Handle]),
+    ) -> bool {
+        if provider == WASI {
+            return self.resources.is_harmless(function, call, passed);
+        }
+        // A component may open a bucket once, and use it in all of its calls.
+        let opens = passed.is_empty() && !returned.is_empty() && call.effect != Effect::Write;
+        opens && self.scope != CallScope::Agent && self.providers.component(provider).is_none()
+    }
+
+    /// Keeps the recorded call whose outcome lies at `position` for its provider. Returns false if its handles will not be restored.
     pub(super) fn keep_for_restoring(
         &mut self,
         function: &InterfaceFunction,
-        call: &CallRecord<'_>,
+        (call, position): (&CallRecord<'_>, u64),
         classification: &Classification,
         args: &[Value],
         outcome: Option<&Value>,
     ) -> bool {
-        let served = match self.scope {
-            CallScope::Agent => self.journal.take_served(call.number),
-            CallScope::Capability { .. } => (call.provider == WASI).then(ServedCall::default),
-        };
-        let Some(ServedCall { changed, inner }) = served else {
-            return false;
-        };
-        if call.component.is_some()
-            || (call.provider == WASI
-                && self
-                    .resources
-                    .is_harmless(&function.id, classification, &handles(args)))
+        let is_kept = self.scope != CallScope::Agent
+            || self.journal.served(|served| {
+                served.keeps_handles && matches!(served.at(position), Some(Source::Made(_)))
+            }) == Some(true);
+        let classified = (&function.id, classification);
+        if is_kept
+            && self.can_redo(
+                &call.provider,
+                classified,
+                (&handles(args), &handles(outcome)),
+            )
         {
-            let mut args = args.to_vec();
-            if changed.is_some_and(|changed| {
-                change_arguments(function, false, &changed, &mut args).is_err()
-            }) {
-                self.journal.note_gap(&call.provider);
-            }
-            let past = PastCall {
+            let past = self.resources.past.entry(call.provider.clone());
+            past.or_default().push(PastCall {
                 function: function.id.clone(),
                 number: call.number,
-                args,
+                args: args.to_vec(),
                 outcome: outcome.cloned(),
-                inner,
-            };
-            self.resources
-                .past
-                .entry(call.provider.clone())
-                .or_default()
-                .push(past);
+            });
         }
-        true
+        is_kept
     }
 
     /// Notes what a call that has reached its provider means for the handles in it.
@@ -124,12 +131,8 @@ impl CallPath {
         let Some(any) = passed.first().or(returned.first()) else {
             return;
         };
-        let is_restorable = match &*any.provider {
-            WASI => self.resources.is_harmless(function, call, &passed),
-            provider => {
-                self.scope == CallScope::Agent && self.providers.component(provider).is_some()
-            }
-        };
+        let is_restorable = self.providers.component(&any.provider).is_some()
+            || self.can_redo(&any.provider, (function, call), (&passed, &returned));
         let has_written = call.effect == Effect::Write
             && !matches!(outcome, Some(Value::Result(Err(_))))
             && self
@@ -189,41 +192,116 @@ impl CallPath {
         ))
     }
 
-    /// Brings the providers back to their recorded state, before the first live call.
-    ///
-    /// # Errors
-    /// The guest holds a handle that has ended with its provider.
-    pub(super) async fn restore_resources(&mut self, args: &[Value]) -> Result<(), AbortReason> {
+    /// Brings the providers in native code back to their recorded state.
+    async fn redo_past(&mut self) {
         for (provider, calls) in std::mem::take(&mut self.resources.past) {
-            if self.journal.has_gap(&provider) || !self.providers.restore(&provider, calls).await {
-                tracing::warn!(target: "manes::manifest", "the records cannot restore {provider}, so it has forgotten the earlier calls of {}", self.journal.subject().agent);
-                self.journal.note_gap(&provider);
+            if !self.providers.restore(&provider, calls).await {
                 self.resources
                     .restorable
                     .retain(|handle| handle.provider != provider);
             }
         }
-        match self
-            .held(args)
-            .iter()
-            .find(|handle| !self.resources.restorable.contains(*handle))
-        {
-            None => Ok(()),
-            Some(handle) => Err(AbortReason::Interrupted(format!(
-                "cannot continue the attempt from its records: {handle} no longer exists"
-            ))),
+    }
+
+    /// Restores the resources of an agent, before its first live call.
+    ///
+    /// # Errors
+    /// The agent holds a handle that has ended with its provider.
+    pub(super) async fn restore_resources(&mut self, args: &[Value]) -> Result<(), AbortReason> {
+        if self.scope != CallScope::Agent {
+            return Ok(());
         }
+        self.redo_past().await;
+        let mut held = self.held(args).into_iter();
+        held.find(|handle| !self.resources.restorable.contains(handle))
+            .map_or(Ok(()), |handle| Err(gone(&handle)))
     }
 
-    /// Lets the records in `journal` answer the calls of a capability, until [`CallPath::go_live`].
-    pub(crate) fn answer_from(&mut self, journal: Journal) {
-        self.journal = journal;
+    /// Lets the records answer the calls of a capability if it is being restored from them, and returns true then.
+    pub(crate) fn follow_restoration(&mut self) -> bool {
+        let CallScope::Capability { name, parent, .. } = &self.scope else {
+            return false;
+        };
+        let Some(replay) = self.providers.guest().journal.replay_for(*parent, name) else {
+            return false;
+        };
+        if self.resources.real.is_none() {
+            let mut held = self.held(&[]);
+            held.retain(|handle| !self.resources.lost.contains(handle));
+            self.resources.real = Some(held.into_iter().collect());
+        }
+        self.journal = replay;
+        true
     }
 
-    /// Returns false if the capability has not arrived at its recorded state.
-    pub(crate) async fn go_live(&mut self) -> bool {
-        let has_followed = self.journal.next_unmatched_call().is_none();
+    /// The handles that a capability has only from records, and that will not come back.
+    fn only_recorded(&self) -> Vec<Handle> {
+        let Some(real) = &self.resources.real else {
+            return Vec::new();
+        };
+        let mut held = self.held(&[]);
+        held.retain(|handle| !real.contains(handle) && !self.resources.restorable.contains(handle));
+        held
+    }
+
+    /// Tells the journal whether a capability that is being restored would miss a resource. A language with a garbage collector drops
+    /// timers and finished requests late, so these count only if `is_held`: its caller has a resource that may depend on them.
+    pub(crate) fn report_losses(&self, is_held: bool) {
+        let (CallScope::Capability { name, parent, .. }, Some(_)) =
+            (&self.scope, &self.resources.real)
+        else {
+            return;
+        };
+        let is_of_file = |handle: &Handle| {
+            matches!(
+                self.classifier.facts(handle),
+                Some(
+                    HandleFacts::Descriptor { .. }
+                        | HandleFacts::Input {
+                            from: CallFacts::File { .. }
+                        }
+                        | HandleFacts::Output {
+                            to: CallFacts::File { .. }
+                        }
+                )
+            )
+        };
+        let lost = self.only_recorded();
+        let has_lost = lost.iter().any(|handle| is_held || is_of_file(handle));
+        let journal = &self.providers.guest().journal;
+        journal.note_loss(*parent, name, has_lost);
+    }
+
+    /// Lets a capability that was restored from its records make its calls again.
+    pub(crate) async fn go_live(&mut self) {
+        if self.resources.real.is_none() {
+            return;
+        }
         self.journal = self.providers.guest().journal.clone();
-        has_followed && self.restore_resources(&[]).await.is_ok()
+        boxed(|| self.redo_past()).await;
+        let lost = self.only_recorded();
+        self.resources.lost.extend(lost);
+        self.resources.real = None;
     }
+
+    /// Checks that a restored capability does nothing with a lost handle but drop it.
+    pub(super) fn check_not_lost(
+        &self,
+        function: &FunctionId,
+        args: &[Value],
+    ) -> Result<(), AbortReason> {
+        if self.resources.lost.is_empty() || function.name.starts_with("[resource-drop]") {
+            return Ok(());
+        }
+        let mut passed = handles(args).into_iter();
+        passed
+            .find(|handle| self.resources.lost.contains(*handle))
+            .map_or(Ok(()), |handle| Err(gone(handle)))
+    }
+}
+
+fn gone(handle: &Handle) -> AbortReason {
+    AbortReason::Interrupted(format!(
+        "cannot continue the attempt from its records: {handle} no longer exists"
+    ))
 }

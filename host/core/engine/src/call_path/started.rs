@@ -6,6 +6,7 @@
 
 use super::boxed::boxed;
 use super::call::{CallPath, IncomingCall, UNKNOWN, decode};
+use super::components::Answer;
 use super::open::{CallState, LostCall, OpenCall};
 use super::perform::Begun;
 use super::pieces::Pieces;
@@ -117,7 +118,11 @@ impl CallPath {
                 recorded.outcome = self.journal.adopted(&call, recorded.outcome, has_effect);
                 let key = self.take_recorded(&call, classification, &args, &recorded)?;
                 match self.replayed(function, &recorded) {
-                    Ok(outcome) => CallState::Ended(outcome, None),
+                    Ok(outcome) => {
+                        let source = Answer::Recorded(recorded.position);
+                        self.note_missed(function, (&call, key), (&args, outcome.as_ref()), source);
+                        CallState::Ended(outcome, None)
+                    }
                     // The call has ended the attempt before it could begin.
                     Err(reason) if recorded.started.is_none() => return Err(reason),
                     Err(reason)

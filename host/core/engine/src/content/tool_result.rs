@@ -1,6 +1,7 @@
 //! The values of `manes:tools/tool-types`.
 
 use manes_format::value::Value;
+use manes_policy::marks;
 use serde_json::Value as Json;
 
 /// The description of a tool.
@@ -45,6 +46,12 @@ pub(crate) fn as_error(result: &Value) -> Option<(&str, &str)> {
         return None;
     };
     Some((case, message.as_str()?))
+}
+
+/// The reason why a tool has crashed, if that is what its error says.
+pub(crate) fn crash_in(outcome: Option<&Value>) -> Option<&str> {
+    let (_, why) = as_error(outcome?)?;
+    why.contains(marks::CRASHED).then_some(why)
 }
 
 /// The text of a result that a model reads.

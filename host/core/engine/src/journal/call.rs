@@ -7,7 +7,6 @@ use crate::content::shares::Undivided;
 use crate::journal::background::Background;
 use crate::journal::scope::CallScope;
 use crate::recorded::kept::Kept;
-use crate::recorded::served::ServedCalls;
 use crate::scheduling::slots::AttemptSlot;
 use crate::shared::activation_ends::ActivationEnds;
 use crate::shared::arbiter::Arbiter;
@@ -281,7 +280,6 @@ pub struct RecordedPrefix {
     pub start: Digest,
     /// The agent's own calls.
     pub agent_calls: Vec<RecordedCall>,
-    pub served: ServedCalls,
     /// The intents without an outcome.
     pub announced: Vec<(Digest, Envelope)>,
     /// The number of outcomes, including the calls of capabilities.

@@ -42,11 +42,11 @@ use crate::abort::AbortReason;
 use crate::content::event::UNFINISHED;
 use crate::limits::LimitKey;
 use crate::recorded::bodies::{QuestionBody, StoredArgs, call_body};
+use crate::recorded::ends::FILES;
 use crate::recorded::prior_writes::{GivenAnswer, PriorWrite, PriorWrites};
 use crate::recorded::served::{ServedCalls, maker};
 use body::{encoded, not_made, text};
 use buffer::{RecordBuffer, stored_bytes};
-use manes_format::absent::CHILD_BODY_BYTES_MAX;
 use manes_format::cbor::Item;
 use manes_format::history::CallHistory;
 use manes_format::ids::{Digest, FlowId};
@@ -60,6 +60,7 @@ use manes_policy::grants::Decision;
 use manes_system::System;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
+use served::Restorations;
 use std::sync::Arc;
 use stopwatch::Stopwatch;
 
@@ -107,6 +108,7 @@ struct LiveJournal {
     earlier: PriorWrites,
     history: CallHistory,
     served: ServedCalls,
+    restorations: Restorations,
     /// Records that become visible together with the outcome of the current call.
     with_outcome: Vec<Record>,
     /// The intents that have no outcome yet.
@@ -156,6 +158,8 @@ pub struct Journal {
     observer: Option<Arc<CallObserver>>,
     /// In a replay, the call before which the run stops.
     until: Option<Stop>,
+    /// See [`Journal::keeping_large_calls`].
+    keeps_large_calls: bool,
 }
 
 impl Journal {
@@ -195,6 +199,7 @@ impl Journal {
             with_outcome: Vec::new(),
             announced: Vec::new(),
             served: ServedCalls::default(),
+            restorations: Restorations::new(),
             copies_from: u64::MAX,
             answer: None,
             origin: None,
@@ -213,6 +218,7 @@ impl Journal {
             mode: Arc::new(Mutex::new(JournalMode::Live(live))),
             observer: None,
             until: None,
+            keeps_large_calls: false,
         }
     }
 
@@ -253,7 +259,8 @@ impl Journal {
             history: CallHistory::default(),
             with_outcome: Vec::new(),
             announced: prefix.announced,
-            served: prefix.served,
+            served: ServedCalls::default(),
+            restorations: Restorations::new(),
             copies_from,
             answer,
             origin,
@@ -273,6 +280,7 @@ impl Journal {
             mode: Arc::new(Mutex::new(mode)),
             observer: None,
             until: None,
+            keeps_large_calls: false,
         }
     }
 
@@ -285,6 +293,7 @@ impl Journal {
             mode: Arc::new(Mutex::new(JournalMode::Replaying(cursor))),
             observer: None,
             until: None,
+            keeps_large_calls: false,
         }
     }
 
@@ -600,12 +609,7 @@ impl Journal {
     /// Fails if the attempt exceeds its recording limit.
     pub fn intent(&self, call: &CallRecord<'_>) -> Result<Digest, AbortReason> {
         // The ledger has all data that goes to the network. The format lets it omit only the intent of a write.
-        let keep = |call: &CallRecord<'_>, body: &[u8]| {
-            call.function.unversioned() == REQUESTS
-                || call.effect != Effect::Write
-                || is_kept(call, body)
-        };
-        let leaf = self.announce(call, keep)?;
+        let leaf = self.announce(call, call.function.unversioned() == REQUESTS)?;
         if call.effect == Effect::Write {
             self.with(|mode| mode.live().map(|live| live.unmade.push(leaf)));
         }
@@ -631,17 +635,15 @@ impl Journal {
     /// # Errors
     /// Fails if the attempt exceeds its recording limit.
     pub fn sending(&self, call: &CallRecord<'_>) -> Result<Digest, AbortReason> {
-        self.announce(call, |_, _| true)
+        self.announce(call, true)
     }
 
-    fn announce(
-        &self,
-        call: &CallRecord<'_>,
-        keep: fn(&CallRecord<'_>, &[u8]) -> bool,
-    ) -> Result<Digest, AbortReason> {
-        let body = self.body(call, call.key, true, &[]);
+    fn announce(&self, call: &CallRecord<'_>, is_sent: bool) -> Result<Digest, AbortReason> {
+        let notes = call.notes.iter().filter(|notes| notes.get(FILES).is_some());
+        let parts = notes.map(|notes| ("notes", Item::from_json(notes).to_bytes()));
+        let body = self.body(call, call.key, true, &Vec::from_iter(parts));
         let envelope = self.envelope(RecordKind::Intent, call, self.start());
-        let keep = keep(call, &body);
+        let keep = is_sent || self.is_kept(call, &body);
         let (leaf, counted) = self.push(envelope.clone(), body, keep);
         self.with(|mode| {
             if let Some(live) = mode.live() {
@@ -696,7 +698,7 @@ impl Journal {
                 intent.unwrap_or_else(|| self.start()),
             )
         };
-        let keep = is_kept(call, &body);
+        let keep = self.is_kept(call, &body);
         let has_returned = matches!(end, CallEnd::Returned(_));
         let more = self.with(|mode| {
             let live = mode.live()?;
@@ -737,6 +739,11 @@ impl Journal {
             mode.live()
                 .and_then(|live| live.earlier.get(&key, call.principal.as_deref(), &function))
         })
+    }
+
+    /// The state of the files before the earlier write with this record.
+    pub(crate) fn files_before(&self, leaf: &Digest) -> Option<Json> {
+        self.with(|mode| mode.live()?.earlier.files_before(leaf))
     }
 
     /// True if an operator has let the agent decide anew after an earlier attempt made this write.
@@ -889,10 +896,4 @@ pub fn may_be_late(call: &Envelope) -> bool {
         && call.parent.is_none()
         && call.component.is_none()
         && matches!(interface, Some(TOOLS | REQUESTS))
-}
-
-/// True if the record of a call keeps this body. If a capability's call has a large body, the
-/// record has only the commitment to it.
-fn is_kept(call: &CallRecord<'_>, body: &[u8]) -> bool {
-    call.parent.is_none() || body.len() <= CHILD_BODY_BYTES_MAX
 }

@@ -11,6 +11,7 @@ mod builtin;
 mod command;
 pub mod embedding;
 mod environment;
+pub mod file_write;
 mod folders;
 pub mod past;
 pub mod per_user;
@@ -32,6 +33,7 @@ use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
 use crate::interface::Interface;
 use crate::scheduling::gate::{Gate, GatePass};
 use crate::shared::spending::{Allowance, CallCost, CostRange};
+use file_write::{FileWrite, Inspection};
 use futures_util::FutureExt as _;
 pub use futures_util::future::BoxFuture;
 use manes_format::ids::{Digest, FlowId};
@@ -40,7 +42,7 @@ use manes_policy::classifier::Effect;
 use manes_policy::function::FunctionId;
 pub use manes_policy::function::{BASE, WASI, is_capability};
 use manes_policy::grants::{EffectClaims, Functions};
-use restore::PastCall;
+use restore::{PastCall, redo};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -80,13 +82,26 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
         agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>>;
 
-    /// Creates an instance in the state that it had after these calls, without repeating their effects. `None` if that is impossible.
+    /// Creates an instance in the state that it had after these calls, which have no effects. `None` if that is impossible.
     fn restore<'a>(
         &'a self,
-        _guest: &'a GuestContext,
-        _calls: Vec<PastCall>,
+        guest: &'a GuestContext,
+        calls: Vec<PastCall>,
     ) -> BoxFuture<'a, Option<Box<dyn Provider>>> {
-        Box::pin(ready(None))
+        Box::pin(async move {
+            let mut instance = self.instantiate(guest, 0).await.ok()?;
+            redo(&mut *instance, calls).await.then_some(instance)
+        })
+    }
+
+    /// The name of the component whose instance serves a call with these arguments, and keeps its state for the next one.
+    fn component_of(&self, _args: &[Value]) -> Option<&str> {
+        self.identity().component.map(|_| self.name())
+    }
+
+    /// True if the stubs of a test lie in front of it.
+    fn has_stubs(&self) -> bool {
+        false
     }
 
     /// True if a call with these arguments has a deadline of its own. It does not count for the deadline of an attempt.
@@ -167,7 +182,18 @@ pub trait Provider: Send + Debug {
         Box::pin(ready(Ok(())))
     }
 
-    /// False while the instance holds something that [`ProviderFactory::restore`] could not bring back.
+    /// Looks at the files that a write would change.
+    fn inspect<'a>(
+        &'a mut self,
+        _write: FileWrite<'a>,
+    ) -> BoxFuture<'a, Result<Inspection, ProviderFailure>> {
+        Box::pin(ready(Ok(Inspection::Make(None))))
+    }
+
+    /// Ends the instance of a component behind this provider. Its next call creates a new one.
+    fn discard(&mut self, _component: &str) {}
+
+    /// False while the instance holds something that its records could not bring back.
     fn is_restorable(&mut self) -> bool {
         true
     }

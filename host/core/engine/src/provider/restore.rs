@@ -4,7 +4,6 @@ use super::{Provider, ProviderCall};
 use crate::shared::spending::Allowance;
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
-use manes_policy::cursor::RecordedCall;
 use manes_policy::function::FunctionId;
 
 /// The function of WASI that returns the granted folders.
@@ -17,8 +16,6 @@ pub struct PastCall {
     pub number: u64,
     pub args: Vec<Value>,
     pub outcome: Option<Value>,
-    /// The calls that a component has made for it.
-    pub inner: Vec<RecordedCall>,
 }
 
 impl<'a> ProviderCall<'a> {

@@ -3,8 +3,9 @@
 //! A call with a handle goes to the provider that owns the handle, for every interface. A call
 //! without a handle goes to the provider of its interface.
 
+use super::file_write::{FileWrite, Inspection};
 use super::past::Past;
-use super::restore::PastCall;
+use super::restore::{PastCall, redo};
 use super::{
     BASE, Capabilities, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, SendableSecrets, WASI, is_capability, is_draft,
@@ -157,6 +158,16 @@ impl ProviderSet {
     #[must_use]
     pub fn component(&self, provider: &str) -> Option<Digest> {
         self.capability(provider)?.identity().component
+    }
+
+    /// See [`ProviderFactory::component_of`].
+    pub(crate) fn component_of(&self, provider: &str, args: &[Value]) -> Option<&str> {
+        self.capability(provider)?.component_of(args)
+    }
+
+    pub(crate) fn has_stubs(&self, provider: &str) -> bool {
+        self.capability(provider)
+            .is_some_and(|capability| capability.has_stubs())
     }
 
     /// The name of the provider that answers this call.
@@ -312,6 +323,9 @@ impl ProviderSet {
 
     /// Gives a provider the instance that it had after these calls. Returns false if that is impossible.
     pub(crate) async fn restore(&mut self, provider: &str, calls: Vec<PastCall>) -> bool {
+        if let Some(instance) = self.instances.get_mut(provider) {
+            return redo(&mut **instance, calls).await;
+        }
         let Some(factory) = self.factory(provider) else {
             return false;
         };
@@ -321,10 +335,27 @@ impl ProviderSet {
             .is_some()
     }
 
+    /// Ends the instance of a component, which is the provider itself or one of its servers.
+    pub(crate) fn discard(&mut self, provider: &str, component: &str) {
+        if provider == component {
+            self.instances.remove(provider);
+        } else if let Some(instance) = self.instances.get_mut(provider) {
+            instance.discard(component);
+        }
+    }
+
+    /// See [`Provider::inspect`].
+    pub(crate) async fn inspect(
+        &mut self,
+        write: FileWrite<'_>,
+    ) -> Result<Inspection, ProviderFailure> {
+        self.instance(WASI, 0).await?.inspect(write).await
+    }
+
     pub(crate) fn is_restorable(&mut self, provider: &str) -> bool {
         self.instances
             .get_mut(provider)
-            .is_some_and(|instance| instance.is_restorable())
+            .is_none_or(|instance| instance.is_restorable())
     }
 
     fn factory(&self, provider: &str) -> Option<Arc<dyn ProviderFactory>> {

@@ -12,10 +12,8 @@ use crate::abort::AbortReason;
 use crate::call_path::CallPath;
 use crate::deploy::{self, READS_SETTING, SECTION_SETTING};
 use crate::interface::Interface;
-use crate::journal::Journal;
 use crate::journal::scope::CallScope;
 use crate::limits::{LimitKey, Limits};
-use crate::provider::restore::{PastCall, redo};
 use crate::provider::{
     Capabilities, CommandRun, ComponentConfig, GrantedFolders, GuestContext, GuestEnvironment,
     Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity,
@@ -29,7 +27,6 @@ use manes_format::ids::Digest;
 use manes_format::record::EndStatus;
 use manes_format::value::{Origin, Value};
 use manes_policy::classifier::Effect;
-use manes_policy::cursor::{ReplayCursor, Strictness};
 use manes_policy::function::plain_name;
 use manes_policy::grants::{EffectClaims, Grants};
 use manes_policy::marks::BEFORE_LAST_WORDS;
@@ -93,33 +90,6 @@ impl ProviderFactory for ComponentCapability {
         agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
         Box::pin(async move { Ok(self.start(guest, agent_call, None).await? as Box<dyn Provider>) })
-    }
-
-    fn restore<'a>(
-        &'a self,
-        guest: &'a GuestContext,
-        mut calls: Vec<PastCall>,
-    ) -> BoxFuture<'a, Option<Box<dyn Provider>>> {
-        Box::pin(async move {
-            let inner = calls
-                .iter_mut()
-                .flat_map(|call| std::mem::take(&mut call.inner))
-                .collect();
-            let (subject, system) = (
-                guest.journal.subject().clone(),
-                guest.journal.system().clone(),
-            );
-            let mut call_path = self.call_path(guest, calls.first()?.number, None);
-            call_path.answer_from(Journal::replaying(
-                subject,
-                system,
-                ReplayCursor::new(inner, Strictness::Exact),
-            ));
-            let mut restored = self.start_on(call_path).await.ok()?;
-            let is_same = redo(&mut *restored, calls).await
-                && restored.instance.data_mut().call_path.go_live().await;
-            is_same.then_some(restored as Box<dyn Provider>)
-        })
     }
 
     fn needs_evidence(&self) -> bool {
@@ -211,7 +181,16 @@ impl ComponentCapability {
         agent_call: u64,
         command: Option<CommandRun>,
     ) -> CallPath {
-        let journal = caller.journal.clone();
+        let mut exports = self.component.exports.values();
+        let may_write = exports.any(|interface| {
+            let mut functions = interface.functions.values();
+            functions.any(|function| self.claims.effect(&function.id) == Effect::Write)
+                && !interface.name.starts_with("manes:")
+        });
+        let journal = match may_write {
+            true => caller.journal.clone().keeping_large_calls(),
+            false => caller.journal.clone(),
+        };
         let attempt = journal.subject();
         let environment = GuestEnvironment {
             attempt: u32::try_from(attempt.attempt).unwrap_or(u32::MAX),
@@ -232,7 +211,9 @@ impl ComponentCapability {
         };
         let providers =
             ProviderSet::new(GuestContext { command, ..guest }, self.capabilities.clone());
-        CallPath::new(scope, providers, self.limits.clone())
+        let mut call_path = CallPath::new(scope, providers, self.limits.clone());
+        call_path.follow_restoration();
+        call_path
     }
 
     async fn start_on(
@@ -319,14 +300,19 @@ impl CapabilityInstance {
         let key = call.key.unwrap_or_default();
         let call_path = &mut self.instance.data_mut().call_path;
         call_path.serve(call.agent_call, key);
+        if !call_path.follow_restoration() {
+            call_path.go_live().await;
+        }
         // Only the list of tools is known to leave no state in the instance.
         if call.function.name != "list-tools" {
             call_path.journal().subject().shared.slot.pin();
         }
         let outcome = self.enter(call).await;
+        let is_held = self.instance.has_returned_handles() || !self.lent.is_empty();
         let call_path = &mut self.instance.data_mut().call_path;
         // The calls of a capability end before the call that they serve.
         let closed = call_path.close(outcome.is_ok()).await;
+        call_path.report_losses(is_held);
         let outcome = closed.map_err(ProviderFailure::Ended).and(outcome);
         let stack = match (&outcome, &self.instance.trapped) {
             (Err(ProviderFailure::Trap(_)), Some(backtrace)) => {

@@ -67,6 +67,13 @@ impl ProviderFactory for FunctionToolbox {
         self.capability.identity()
     }
 
+    /// A program gets a new instance for each call.
+    fn component_of(&self, args: &[Value]) -> Option<&str> {
+        let (_, name) = args.first()?.as_str()?.split_once('/')?;
+        let tool = self.capability.component.functions.tools.get(name)?;
+        (!tool.is_command()).then(|| self.name())
+    }
+
     fn needs_evidence(&self) -> bool {
         self.capability.needs_evidence()
     }

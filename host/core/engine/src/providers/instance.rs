@@ -104,6 +104,11 @@ impl<T: Send> ComponentInstance<T> {
         self.store.data_mut()
     }
 
+    /// True while its caller holds one of its resources.
+    pub(super) fn has_returned_handles(&self) -> bool {
+        !self.returned.handles.is_empty()
+    }
+
     /// Calls an exported function. The returned handles carry the number `call`.
     ///
     /// # Errors

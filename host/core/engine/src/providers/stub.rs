@@ -2,6 +2,7 @@
 //! other calls on to the real provider, if the test allows that.
 
 use crate::interface::Interface;
+use crate::provider::file_write::{FileWrite, Inspection};
 use crate::provider::past::RealProvider;
 use crate::provider::restore::{FOLDERS, PastCall};
 use crate::provider::{
@@ -133,6 +134,14 @@ impl ProviderFactory for StubbedProvider {
             .is_some_and(|real| real.is_iterative(tool))
     }
 
+    fn component_of(&self, args: &[Value]) -> Option<&str> {
+        self.real.as_ref()?.component_of(args)
+    }
+
+    fn has_stubs(&self) -> bool {
+        true
+    }
+
     fn has_stubbed(&self, guest: &GuestContext, call: u64) -> bool {
         self.host.past.is_some() || self.script.has_answered(guest.journal.subject(), call)
     }
@@ -212,6 +221,22 @@ impl Provider for StubbedInstance {
         match &mut self.real.instance {
             Some(real) => real.check(),
             None => Box::pin(std::future::ready(Ok(()))),
+        }
+    }
+
+    fn inspect<'a>(
+        &'a mut self,
+        write: FileWrite<'a>,
+    ) -> BoxFuture<'a, Result<Inspection, ProviderFailure>> {
+        match &mut self.real.instance {
+            Some(real) => real.inspect(write),
+            None => Box::pin(std::future::ready(Ok(Inspection::Make(None)))),
+        }
+    }
+
+    fn discard(&mut self, component: &str) {
+        if let Some(real) = &mut self.real.instance {
+            real.discard(component);
         }
     }
 

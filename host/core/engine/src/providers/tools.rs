@@ -210,8 +210,10 @@ impl ProviderFactory for ToolCapability {
         guest: &'a GuestContext,
         _agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
+        let mut guest = guest.clone();
+        guest.journal = guest.journal.keeping_large_calls();
         let instance: Box<dyn Provider> = Box::new(ToolInstance {
-            guest: guest.clone(),
+            guest,
             servers: self.servers.clone(),
             fixed_lists: self.fixed_lists.clone(),
             used: Arc::default(),
@@ -221,6 +223,10 @@ impl ProviderFactory for ToolCapability {
 
     fn needs_evidence(&self) -> bool {
         self.servers.values().any(|server| server.needs_evidence())
+    }
+
+    fn component_of(&self, args: &[Value]) -> Option<&str> {
+        self.server(args)?.component_of(args)
     }
 
     fn has_own_deadline(&self, args: &[Value]) -> bool {
@@ -261,6 +267,8 @@ struct ToolInstance {
 struct UsedServer {
     instance: Option<Box<dyn Provider>>,
     tools: Option<Arc<[Value]>>,
+    /// True if a tool has run in the instance.
+    has_served: bool,
 }
 
 /// A tool in the answer of a server.
@@ -500,14 +508,19 @@ impl ToolInstance {
                     && let Some(why) = defect(failure) =>
             {
                 // An instance cannot be entered after a trap.
-                *used = UsedServer::default();
-                let crashed = error("failed", format!("the tool {name}{}{why}", marks::CRASHED));
+                let lost = match std::mem::take(&mut *used).has_served {
+                    true => format!("; {server} starts anew, and has forgotten its earlier calls"),
+                    false => String::new(),
+                };
+                let message = format!("the tool {name}{}{why}{lost}", marks::CRASHED);
+                let crashed = error("failed", message);
                 answer.outcome = crashed.outcome;
             }
             Ok(None) => {
                 answer.outcome = Err(ProviderFailure::Trap(format!("{server} returned nothing")));
             }
-            Ok(Some(_)) | Err(_) => {}
+            Ok(Some(_)) => used.has_served = true,
+            Err(_) => {}
         }
         Ok(answer)
     }
@@ -516,6 +529,10 @@ impl ToolInstance {
 impl Provider for ToolInstance {
     fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
         Box::pin(self.answer(call))
+    }
+
+    fn discard(&mut self, component: &str) {
+        self.used.lock().remove(component);
     }
 
     fn share(&self) -> Option<Box<dyn Provider>> {

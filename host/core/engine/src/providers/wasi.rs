@@ -6,6 +6,8 @@
 //! call path as every other interface. The bridge can only use the content of its store: the
 //! granted directories, and a dialler that checks each address.
 
+mod files;
+mod inspection;
 mod replacing;
 
 use super::dial::{Dialler, internal_error};
@@ -14,7 +16,7 @@ use super::instance::ComponentInstance;
 use crate::abort::AbortReason;
 use crate::interface::Interface;
 use crate::limits::{COPIED_ARGUMENT_BYTES_MAX, HTTP_FIELDS_BYTES_MAX, RANDOM_BYTES_MAX};
-use crate::provider::restore::{PastCall, redo};
+use crate::provider::file_write::{FileWrite, Inspection};
 use crate::provider::{
     GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure,
     ProviderIdentity, WASI,
@@ -23,6 +25,7 @@ use crate::sandbox::component::host_interfaces;
 use crate::sandbox::engine::WasmEngine;
 use crate::sandbox::guest::enable_interruption;
 use crate::scheduling::quota::{QuotaShare, Quotas};
+use files::OpenFiles;
 use futures_util::future::BoxFuture;
 use manes_format::value::{Origin, Value};
 use manes_policy::function::FunctionId;
@@ -188,6 +191,7 @@ impl WasiBridge {
         Ok(Box::new(WasiInstance {
             wasi: instance,
             bodies: EmptyBodies::default(),
+            files: OpenFiles::default(),
         }))
     }
 }
@@ -219,17 +223,6 @@ impl ProviderFactory for WasiBridge {
         Box::pin(self.start(guest))
     }
 
-    fn restore<'a>(
-        &'a self,
-        guest: &'a GuestContext,
-        calls: Vec<PastCall>,
-    ) -> BoxFuture<'a, Option<Box<dyn Provider>>> {
-        Box::pin(async move {
-            let mut instance = self.start(guest).await.ok()?;
-            redo(&mut *instance, calls).await.then_some(instance)
-        })
-    }
-
     fn prepare(&self) {
         self.compiled.get_or_init(|| Self::compile(&self.wasm));
     }
@@ -240,11 +233,16 @@ impl ProviderFactory for WasiBridge {
 struct WasiInstance {
     wasi: ComponentInstance<WasiState>,
     bodies: EmptyBodies,
+    files: OpenFiles,
 }
 
 impl WasiInstance {
     async fn perform(&mut self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
-        let Self { wasi, bodies } = self;
+        let Self {
+            wasi,
+            bodies,
+            files,
+        } = self;
         let ProviderCall { function, args, .. } = call;
         wasi.data_mut().dialler.key = call.key;
         if let Some(refusal) = refuse_special_file(wasi, function, &args).await? {
@@ -260,7 +258,7 @@ impl WasiInstance {
             .filter(|_| function.name.starts_with("[resource-drop]"))
             .cloned();
         let instead_of_closed = bodies.before(function, &args);
-        let outcome = wasi.call(function, call.number, args).await?;
+        let outcome = files.call(wasi, function, call.number, args).await?;
         let outcome = bodies.after(function, outcome, instead_of_closed);
         // Only an error of the call that sends a request says that it has changed nothing. A repeated one may have done so before.
         if let Some((fetch, method)) = wasi.data_mut().dialler.fetching.take()
@@ -293,6 +291,13 @@ impl Provider for WasiInstance {
                 other => other,
             })
         })
+    }
+
+    fn inspect<'a>(
+        &'a mut self,
+        write: FileWrite<'a>,
+    ) -> BoxFuture<'a, Result<Inspection, ProviderFailure>> {
+        Box::pin(self.inspect_write(write))
     }
 }
 

@@ -14,6 +14,8 @@ use serde_json::{Value as Json, json};
 pub const HAS_WRITTEN: &str = "has_written";
 /// The note of a write that a server has received and has answered with an error. The tool may have failed after its commit.
 pub const MAY_HAVE_WRITTEN: &str = "may_have_written";
+/// The note in the intent of a write to a file. It describes the files before the write.
+pub(crate) const FILES: &str = "files";
 /// The note of a call that its provider has not made, and that counts for no budget.
 pub(crate) const NOT_MADE: &str = "not_made";
 /// The note of a request to a model that may have failed because of its messages.

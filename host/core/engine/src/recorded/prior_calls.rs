@@ -49,6 +49,8 @@ pub struct PriorCalls {
     keys: HashSet<Digest>,
     /// The effects that the new attempt has not reached yet, by key: the number and the target of the call.
     pending: HashMap<Digest, (u64, String)>,
+    /// The positions of the outcomes in the followed attempt, and in those that it has followed, by the key of the call.
+    positions: HashMap<Digest, Vec<u64>>,
     /// True if a model has answered anew while an effect was pending.
     has_asked_again: bool,
 }
@@ -135,6 +137,12 @@ impl PriorCalls {
             followed.pending = read.iter().filter_map(effect).collect();
             followed.attempt = (attempt.number, attempt.start);
             followed.keys = keys;
+            for call in &read {
+                if let Some(key) = call.identity {
+                    let positions = followed.positions.entry(key).or_default();
+                    positions.push(call.recorded.position);
+                }
+            }
             calls = read;
         }
         if let Some((_, last)) = followed.last_effect() {
@@ -263,6 +271,11 @@ impl PriorCalls {
     pub fn last_effect(&self) -> Option<(u64, u64)> {
         let last = self.pending.values().map(|(number, _)| *number).max()?;
         Some((self.attempt.0, last))
+    }
+
+    /// The positions of the outcomes that the call with this key has had in the followed attempts, in order.
+    pub(crate) fn positions(&self, key: &Digest) -> &[u64] {
+        self.positions.get(key).map_or(&[], Vec::as_slice)
     }
 
     /// The leaf hash of the start of the followed attempt.

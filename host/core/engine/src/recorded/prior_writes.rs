@@ -3,14 +3,15 @@
 //!
 //! If an earlier attempt made the same write successfully, and the result has no handles, the result is reused.
 //! If the write certainly failed, it is repeated. A write that started and never reported a result follows the grant's
-//! `on-unknown`: repeat, fail, or ask the operator. Without that setting, a request follows its HTTP method (RFC
-//! 9110, 9.2.2), a file is written again, and every other write fails.
+//! `on-unknown`: repeat, fail, or ask the operator. Without that setting, only a request that reads is
+//! repeated. For a write to a file, the host looks at the file.
 
-use super::ends::{MAY_HAVE_WRITTEN, ending, has_asked, was_not_made};
+use super::ends::{FILES, MAY_HAVE_WRITTEN, ending, has_asked, was_not_made};
 use crate::recorded::bodies::{AnswerBody, CallBody, QuestionBody};
 use manes_format::ids::Digest;
 use manes_format::record::{AnswerStatus, CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
+use serde_json::Value as Json;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// A write of an earlier attempt.
@@ -51,6 +52,8 @@ pub struct PriorWrites {
     /// The state of each write before its last intent. It applies if the call of that intent was
     /// not made.
     before: HashMap<Digest, Option<PriorWrite>>,
+    /// What the intents of writes to files say about these files, by the leaf hash of the intent and of its outcome.
+    files: HashMap<Digest, Json>,
     /// Writes whose key was not kept, by the capability that made them and by function.
     keyless: HashMap<(Option<String>, Option<String>), Digest>,
     /// Writes whose outcome was known to an attempt that failed by itself.
@@ -168,6 +171,9 @@ impl PriorWrites {
                 return;
             };
             announced.insert(leaf, key);
+            let files = body.notes.as_ref().and_then(|notes| notes.get(FILES));
+            self.files
+                .extend(files.map(|files| (leaf, files.to_json())));
             self.starts.extend(entry.envelope.cause);
             self.released.remove(&key);
             let before = self.by_key.insert(key, PriorWrite::Unknown { leaf });
@@ -182,6 +188,9 @@ impl PriorWrites {
         else {
             return;
         };
+        let intent = entry.envelope.cause;
+        let files = intent.and_then(|intent| self.files.get(&intent).cloned());
+        self.files.extend(files.map(|files| (leaf, files)));
         match entry.envelope.call_status() {
             Some(CallStatus::Returned) => self.has_returned(key, leaf, body),
             // The call was refused before it was made.
@@ -231,6 +240,11 @@ impl PriorWrites {
             Some(write) => drop(self.by_key.insert(key, write)),
             None => drop(self.by_key.remove(&key)),
         }
+    }
+
+    /// The state of the files before the write with this record.
+    pub(crate) fn files_before(&self, leaf: &Digest) -> Option<Json> {
+        self.files.get(leaf).cloned()
     }
 
     /// True if an operator has let the agent decide anew after the write with this key.

@@ -104,7 +104,7 @@ impl ForkRecords {
         }
         let forked = field(&fork, "task").and_then(|task| task.parse().ok());
         let tasks = task_calls::inherited(&attempt, original.call.unwrap_or_default(), forked);
-        attempt.retain(|entry| entry.envelope.call < original.call);
+        attempt.retain(|entry| entry.envelope.parent.or(entry.envelope.call) < original.call);
         Ok(Some(Self {
             tasks: Arc::new(tasks),
             fork,

@@ -3,6 +3,7 @@
 use super::ComponentCapability;
 use crate::abort::AbortReason;
 use crate::call_path::change_arguments;
+use crate::content::tool_result::crash_in;
 use crate::interface::{InterfaceFunction, find_function};
 use crate::journal::Journal;
 use crate::provider::{
@@ -24,7 +25,6 @@ use manes_policy::cursor::{Divergence, RecordedCall, RecordedOutcome};
 use manes_policy::diff::{first_difference, show};
 use manes_policy::grants::Grants;
 use manes_policy::idempotency::WriteCounter;
-use manes_policy::marks;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,13 +36,15 @@ pub enum Incomplete {
     #[error(transparent)]
     Missing(#[from] MissingRecord),
     #[error(
-        "the record lacks the {bytes} bytes of call {call} ({function}), because a ledger keeps only {CHILD_BODY_BYTES_MAX} bytes of a capability's own call"
+        "the record lacks the {bytes} bytes of call {call} ({function}), because a ledger does not always keep more than {CHILD_BODY_BYTES_MAX} bytes of a capability's own call"
     )]
     Large {
         call: String,
         function: String,
         bytes: u64,
     },
+    #[error("the capability has continued with the state that it had in another attempt")]
+    Continued,
     #[error("the recorded call {0} does not fit the functions of this component")]
     Type(String),
 }
@@ -165,6 +167,10 @@ pub fn served_instances(records: &[Entry], name: &str) -> Result<Vec<ServedInsta
         {
             instances.push(ServedInstance::default());
         }
+        let is_new = instances.last().is_some_and(|last| last.own.is_empty());
+        if is_new && made.first().is_some_and(|first| first.number > 1) {
+            return Err(Incomplete::Continued);
+        }
         let notes = CallBody::of(entry).and_then(|body| body.notes);
         let note = |name| notes.as_ref()?.get(name);
         let is_answered_elsewhere = envelope.is_denied()
@@ -188,17 +194,6 @@ pub fn served_instances(records: &[Entry], name: &str) -> Result<Vec<ServedInsta
     Ok(instances
         .filter(|instance| !instance.served.is_empty())
         .collect())
-}
-
-/// The reason why a tool has crashed, if that is what its error says.
-fn crash_in(outcome: Option<&Value>) -> Option<&str> {
-    let Some(Value::Result(Err(Some(error)))) = outcome else {
-        return None;
-    };
-    let Value::Variant(_, Some(why)) = &**error else {
-        return None;
-    };
-    why.as_str().filter(|why| why.contains(marks::CRASHED))
 }
 
 impl ServedInstance {

@@ -21,6 +21,8 @@ pub(super) struct ReadCall {
     pub(super) returned: Option<Value>,
     pub(super) facts: CallFacts,
     pub(super) key: Option<Digest>,
+    /// The key that the call path has computed, which it does for every call of a capability.
+    pub(super) identity: Option<Digest>,
     /// Finds the call in a later attempt.
     pub(super) digest: Digest,
 }
@@ -48,11 +50,12 @@ impl ReadCall {
             let facts = classifier.classify(id, &args).facts;
             let is_keyed = recorded.effect == Effect::Write || starts_tasks(id);
             let is_denied = matches!(recorded.outcome, RecordedOutcome::Denied(_));
+            let identity =
+                (!is_denied).then(|| occurrences.key(activation, "", id, &args, &classifier));
             // Only an intent has its key.
-            let key = (is_keyed && !is_denied).then(|| {
-                let key = occurrences.key(activation, "", id, &args, &classifier);
-                recorded.key.unwrap_or(key)
-            });
+            let key = identity
+                .filter(|_| is_keyed)
+                .map(|key| recorded.key.unwrap_or(key));
             // Each attempt gets the granted folders and the handles of the base world from their providers.
             let is_recorded =
                 |handle: &&Handle| handle.provider != BASE && !folders.contains(*handle);
@@ -70,6 +73,7 @@ impl ReadCall {
                 returned,
                 facts,
                 key,
+                identity,
                 digest,
             }
         };

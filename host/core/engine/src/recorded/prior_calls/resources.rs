@@ -12,6 +12,7 @@ use manes_policy::cursor::RecordedOutcome;
 use manes_policy::function::BASE;
 use manes_policy::grants::{Grants, OnUnknown};
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::Path;
 
 /// Calls that share handles.
 #[derive(Default)]
@@ -25,6 +26,12 @@ const STATUS: &str = "[method]incoming-response.status";
 const RESPONSE: &str = "[method]future-incoming-response.get";
 const CONSUME: &str = "[method]incoming-response.consume";
 const STREAM: &str = "[method]incoming-body.stream";
+const OPEN: &str = "[method]descriptor.open-at";
+/// The calls after which a path no longer leads to the same file.
+const REMOVALS: [&str; 2] = [
+    "[method]descriptor.rename-at",
+    "[method]descriptor.unlink-file-at",
+];
 /// The errors of a request that has not reached its server.
 const UNSENT: [&str; 4] = [
     "DNS-",
@@ -37,8 +44,9 @@ const UNSENT: [&str; 4] = [
 pub(super) fn answered(calls: &[ReadCall], last: u64, grants: &Grants) -> HashSet<u64> {
     let is_file = |call: &ReadCall| is_about_files(&call.facts);
     let (mut answered, mut grouped) = (HashSet::new(), HashSet::new());
-    // A file that is written again may need what the agent did after it opened the file, such as a rename.
-    let mut files_end = last + 1;
+    let removals = Vec::from_iter(calls.iter().filter(|call| {
+        REMOVALS.contains(&call.recorded.function.name.as_str()) && call.may_have_taken_effect()
+    }));
     let (groups, alone) = (collect(calls.iter()), without_polls(calls));
     let begun = groups.iter().filter(|(first, _)| **first <= last);
     let begun: HashSet<u64> = begun.flat_map(|(_, group)| group.numbers()).collect();
@@ -61,11 +69,8 @@ pub(super) fn answered(calls: &[ReadCall], last: u64, grants: &Grants) -> HashSe
         } else {
             end < last
         };
-        let of_files = || group.calls.iter().filter(|call| is_file(call));
-        if is_in_time && group.is_complete() && (first < files_end || of_files().next().is_none()) {
+        if (is_in_time && group.is_complete()) || group.has_lost_its_file(&removals) {
             answered.extend(&numbers);
-        } else if of_files().any(|call| call.recorded.effect == Effect::Write) {
-            files_end = files_end.min(first);
         }
         grouped.extend(numbers);
     }
@@ -74,7 +79,7 @@ pub(super) fn answered(calls: &[ReadCall], last: u64, grants: &Grants) -> HashSe
         .iter()
         .filter(|call| is_file(call))
         .map(|call| call.recorded.number);
-    answered.extend(others.filter(|number| *number < files_end && !grouped.contains(number)));
+    answered.extend(others.filter(|number| *number <= last && !grouped.contains(number)));
     answered
 }
 
@@ -82,6 +87,24 @@ fn is_about_files(facts: &CallFacts) -> bool {
     match facts {
         CallFacts::Many(all) => all.iter().any(is_about_files),
         facts => matches!(facts, CallFacts::File { .. }),
+    }
+}
+
+/// True if a call with the facts `changed` names the file of `opened`, or a folder above it.
+fn covers(changed: &CallFacts, opened: &CallFacts) -> bool {
+    match (changed, opened) {
+        (CallFacts::Many(all), _) => all.iter().any(|changed| covers(changed, opened)),
+        (
+            CallFacts::File {
+                directory, path, ..
+            },
+            CallFacts::File {
+                directory: same,
+                path: file,
+                ..
+            },
+        ) => directory == same && Path::new(file).starts_with(path),
+        _ => false,
     }
 }
 
@@ -155,11 +178,26 @@ impl Group<'_> {
         self.calls.iter().map(|call| call.recorded.number)
     }
 
+    fn has_returned(&self) -> bool {
+        let mut calls = self.calls.iter();
+        calls.all(|call| matches!(call.recorded.outcome, RecordedOutcome::Returned(_)))
+    }
+
+    /// True if the agent has moved or removed the file, so that no later attempt could open it again.
+    fn has_lost_its_file(&self, removals: &[&ReadCall]) -> bool {
+        let is_removed = |open: &&ReadCall| {
+            open.recorded.function.name == OPEN
+                && removals.iter().any(|removal| {
+                    removal.recorded.number > open.recorded.number
+                        && covers(&removal.facts, &open.facts)
+                })
+        };
+        self.calls.iter().any(is_removed) && self.has_returned() && self.requests().next().is_none()
+    }
+
     fn is_complete(&self) -> bool {
-        let has_returned =
-            |call: &&ReadCall| matches!(call.recorded.outcome, RecordedOutcome::Returned(_));
         let is_spent = |handle: &&Handle| self.effects().next().is_some() && self.is_spent(handle);
-        self.open.iter().all(is_spent) && self.calls.iter().all(has_returned)
+        self.open.iter().all(is_spent) && self.has_returned()
     }
 
     /// True for a timer, and for a part of a request that has told all it knows. A guest that traps has not dropped those yet.
