@@ -16,7 +16,7 @@ fn next_step(request: &Request, steps: &[(&str, Value)]) -> Reply {
     let results = messages.filter(|message| message["role"] == "tool");
     let results = Vec::from_iter(results.map(|result| result["content"].as_str().unwrap()));
     match steps.get(results.len()) {
-        Some((tool, arguments)) => Reply::call(&format!("e__echo_{tool}"), arguments),
+        Some((tool, arguments)) => Reply::call(&format!("e__{tool}"), arguments),
         None => Reply::say(&format!("{:.20}", results.last().unwrap())),
     }
 }
@@ -64,7 +64,7 @@ fn tools_keep_their_state_over_approvals_also_after_large_calls_and_requests() {
         ("count", json!({})),
     ];
     let model = Mock::new(move |request| next_step(request, &steps));
-    let asks = "restrict = ['e/echo_peek ask', 'e/echo_idle ask']";
+    let asks = "restrict = ['e/peek ask', 'e/idle ask']";
     let desk = with_tools(&model, asks, &format!("http = ['{url}']"));
     manes(&desk, "run clerk go").exits(6);
     fs::remove_file(desk.data("a")).unwrap();

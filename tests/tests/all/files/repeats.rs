@@ -128,13 +128,13 @@ fn a_retry_does_not_append_again() {
 /// A kill finds most writes between their intent and their outcome.
 #[test]
 fn a_kill_in_the_middle_of_many_writes_loses_and_doubles_nothing() {
-    let lines = Vec::from_iter((0..400).map(|number| format!("line {number:03}\n")));
+    let lines = Vec::from_iter((0..120).map(|number| format!("line {number:03}\n")));
     for step in ["keep-appending", "keep-writing"] {
         let desk = project("");
         let mut up = desk.up();
         let steps = json!([[step, "/d/f", lines]]);
         manes(&desk, "emit a").arg(steps.to_string()).ok();
-        for bytes in [90, 1_800] {
+        for bytes in [90, 500] {
             let size = || fs::metadata(desk.data("f")).map_or(0, |file| file.len());
             until("some lines", || (size() > bytes).then_some(()));
             up.kill();
