@@ -253,7 +253,7 @@ fn an_unknown_value_is_refused_if_it_decides_what_changes() {
     let app = &client(
         &shop.desk,
         &shop.up,
-        "page --chat --topics clerk --users ada",
+        "sloppy --chat --topics clerk --users ada",
     );
     let mut misspelt = request("one");
     misspelt["if_not_exists"] = json!("rejct");
