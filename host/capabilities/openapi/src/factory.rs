@@ -13,6 +13,7 @@ use manes_engine::providers::tool_source::{
 use manes_engine::scheduling::gate::Gate;
 use manes_manifest::did_you_mean::suggest;
 use manes_manifest::{BuiltinCapabilities, MCP_CONCURRENCY_DEFAULT, Manifest, OpenApiSection};
+use manes_policy::classifier::is_safe;
 use manes_policy::wildcard::matches_text;
 use parking_lot::Mutex;
 use serde_json::json;
@@ -79,11 +80,16 @@ impl OpenApiFactory {
             .into_iter()
             .filter_map(|(name, operation)| Some((name, operation.ok()?)))
             .collect();
+        let names_write = section.overrides().iter().any(|method| !is_safe(method));
         let reads = operations.iter().filter(|(name, operation)| {
-            operation.method.is_safe() || section.reads.iter().any(|read| matches_text(read, name))
+            let only_reads =
+                operation.method.is_safe() && !names_write && !operation.may_override();
+            only_reads || section.reads.iter().any(|read| matches_text(read, name))
         });
         let effects = reading_tools(reads.map(|(name, _)| name));
         let client = Client::new(manifest, &spec)?;
+        let routes = operations.iter();
+        let routes = Vec::from_iter(routes.map(|(name, one)| (name.clone(), one.route())));
         let version = format!(
             "{} {}{}",
             spec.files.digest,
@@ -93,6 +99,7 @@ impl OpenApiFactory {
         Ok(tool_server(name, Api { client, operations })
             .map_err(|error| error.to_string())?
             .with_version(&version)
+            .with_routes(routes)
             .with_tools(
                 spec.entries()
                     .into_keys()

@@ -1,15 +1,16 @@
 //! An operation as a tool: each parameter is an argument, and the body is the argument `body`.
 
 mod credential;
-mod parameter;
 
-use crate::schema::{declared_fields, is_file, requires, standalone, withhold};
+use crate::schema::{declared_fields, fields_below, is_file, requires, standalone, withhold};
 use crate::spec::{Entry, Spec, fields, is_required, plain, text};
 use crate::swagger;
 pub(crate) use credential::Credential;
 use credential::has_header;
+use manes_policy::classifier::{is_method_field, overriding_methods};
 use manes_policy::marks::UNCHECKED;
-pub(crate) use parameter::{Parameter, Place, Style};
+use manes_policy::web_api::Route;
+pub(crate) use manes_policy::web_api::{BodyKind, Parameter, Place, Style};
 use reqwest::{Method, Url};
 use serde_json::{Map, Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,27 +55,6 @@ pub(crate) struct Body {
     pub(crate) kind: BodyKind,
     /// The styles of a form's fields, as the file has them.
     pub(crate) encoding: Json,
-}
-
-/// The kinds of bodies that a model can write, the best first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum BodyKind {
-    Json,
-    Form,
-    Text,
-    Multipart,
-}
-
-impl BodyKind {
-    fn of(media_type: &str) -> Option<Self> {
-        match media_type.split(';').next()?.trim() {
-            "application/x-www-form-urlencoded" => Some(Self::Form),
-            "multipart/form-data" => Some(Self::Multipart),
-            kind if kind.ends_with("ndjson") => Some(Self::Text),
-            kind if kind.ends_with("json") || kind == "*/*" => Some(Self::Json),
-            kind => (kind.starts_with("text/") || kind.ends_with("xml")).then_some(Self::Text),
-        }
-    }
 }
 
 /// The parameters of an operation, and then those of its path.
@@ -224,6 +204,43 @@ impl Operation {
             root.insert("description".to_owned(), UNCHECKED.into());
         }
         Ok(operation)
+    }
+
+    /// True if its requests can name another method in a field `_method`.
+    pub(crate) fn may_override(&self) -> bool {
+        let has_field = |argument: &str| {
+            let mut names = fields_below(&self.schema, &[argument]).into_iter();
+            names.any(is_method_field)
+        };
+        let in_query = |parameter: &Parameter| {
+            parameter.place == Place::Query
+                && (is_method_field(&parameter.name) || has_field(&parameter.argument))
+        };
+        let template = self.path.replace(['{', '}'], "");
+        self.parameters.iter().any(in_query)
+            || (self.body.is_some() && has_field(BODY))
+            || !overriding_methods(&[], &template, &[]).is_empty()
+    }
+
+    /// What restrictions on requests need to know about it.
+    pub(crate) fn route(&self) -> Route {
+        let parameters = self.parameters.iter();
+        let in_address = parameters.filter(|one| matches!(one.place, Place::Path | Place::Query));
+        Route {
+            method: self.method.to_string(),
+            path: self.path.clone(),
+            parameters: in_address.cloned().collect(),
+            body: self.body.as_ref().map(|body| body.kind),
+            may_override: self.may_override(),
+        }
+    }
+
+    /// Its schema for the catalog from which rules learn about tools.
+    #[must_use]
+    pub fn schema_for_rules(&self) -> Json {
+        let mut schema = self.schema.clone();
+        self.route().add_to(&mut schema);
+        schema
     }
 
     fn omit(&mut self, omission: String) {

@@ -7,105 +7,20 @@ use crate::operation::{BODY, Body, BodyKind, Credential, Operation, Parameter, P
 use crate::routes::Routes;
 use crate::schema::{excludes, fields_below};
 use crate::spec::fields;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+pub(crate) use manes_policy::web_api::encoded;
+use manes_policy::web_api::{Address, as_text, joined};
+use percent_encoding::percent_decode_str;
 use reqwest::header::{CONTENT_TYPE, COOKIE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Request, Url};
 use serde_json::Value as Json;
 
-/// All characters that can have a meaning in an address.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
-    .remove(b'-')
-    .remove(b'.')
-    .remove(b'_')
-    .remove(b'~');
-
-pub(crate) fn encoded(text: &str) -> String {
-    utf8_percent_encode(text, RESERVED).to_string()
-}
-
 /// A request while it is put together. All parts but the headers are encoded.
 #[derive(Debug, Default)]
 pub(crate) struct Draft {
-    path: String,
-    query: Vec<String>,
+    address: Address,
     cookies: Vec<String>,
     headers: HeaderMap,
     body: Option<Json>,
-}
-
-fn as_text(value: &Json) -> String {
-    match value {
-        Json::String(text) => text.clone(),
-        Json::Null => String::new(),
-        // A schema accepts 7.0 as an integer, and servers do not.
-        other => other.to_string().trim_end_matches(".0").to_owned(),
-    }
-}
-
-/// A value as one text.
-fn joined(value: &Json, style: Style, encode: fn(&str) -> String) -> Result<String, String> {
-    let (between, after_name) = match style {
-        Style::Json => return Ok(encode(&value.to_string())),
-        Style::Joined(between) => (between, between),
-        Style::Exploded | Style::Deep => (",", "="),
-    };
-    // Most servers decode a list before they split it.
-    let item = |text: &str| match text.contains(&*percent_decode_str(between).decode_utf8_lossy()) {
-        true => Err(format!("the item {text:?} would be read as several")),
-        false => Ok(encode(text)),
-    };
-    let items: Result<Vec<String>, String> = match value {
-        Json::Array(items) => items.iter().map(|value| item(&as_text(value))).collect(),
-        Json::Object(all) => all
-            .iter()
-            .map(|(name, value)| Ok(item(name)? + after_name + &item(&as_text(value))?))
-            .collect(),
-        single => return Ok(encode(&as_text(single))),
-    };
-    // A header has its separators without escapes.
-    Ok(match between {
-        "," => items?.join(between),
-        _ => items?.join(&encode(&percent_decode_str(between).decode_utf8_lossy())),
-    })
-}
-
-/// Adds a value to a query or a form.
-fn add_pairs(
-    pairs: &mut Vec<String>,
-    name: &str,
-    value: &Json,
-    style: Style,
-) -> Result<(), String> {
-    match (style, value) {
-        // For rules, these values are missing.
-        (_, Json::Null) => {}
-        (Style::Joined(_), Json::Array(items)) if items.is_empty() => {}
-        (Style::Exploded, Json::Array(items)) => pairs.extend(
-            items
-                .iter()
-                .map(|item| format!("{}={}", encoded(name), encoded(&as_text(item)))),
-        ),
-        (Style::Deep, Json::Array(items)) => {
-            for (place, item) in items.iter().enumerate() {
-                add_pairs(pairs, &format!("{name}[{place}]"), item, style)?;
-            }
-        }
-        (Style::Deep, Json::Object(all)) => {
-            for (field, item) in all {
-                if field.contains(['[', ']']) {
-                    return Err(format!("the name {field:?} must not have brackets"));
-                }
-                add_pairs(pairs, &format!("{name}[{field}]"), item, style)?;
-            }
-        }
-        (Style::Exploded, Json::Object(_)) => add_pairs(pairs, name, value, Style::Json)?,
-        _ => pairs.push(format!(
-            "{}={}",
-            encoded(name),
-            joined(value, style, encoded)?
-        )),
-    }
-    Ok(())
 }
 
 /// A name as the most lenient servers read it: in any case, with `_` for dots, and without what follows in brackets.
@@ -128,13 +43,8 @@ impl Draft {
         if !operation.is_checked {
             check_shape(operation, arguments)?;
         }
-        let (path, query) = operation
-            .path
-            .split_once('?')
-            .unwrap_or((&operation.path, ""));
         let mut draft = Self {
-            path: path.to_owned(),
-            query: query.split_terminator('&').map(str::to_owned).collect(),
+            address: Address::new(&operation.path),
             ..Self::default()
         };
         for parameter in &operation.parameters {
@@ -144,7 +54,7 @@ impl Draft {
                 .map_err(|why| format!("{}: {why}", parameter.argument))?;
         }
         // Some servers decode a path before they resolve it, and some ignore the rest of a step after a semicolon.
-        let decoded = percent_decode_str(&draft.path).decode_utf8_lossy();
+        let decoded = percent_decode_str(&draft.address.path).decode_utf8_lossy();
         if decoded
             .split(['/', '\\', ';'])
             .any(|step| [".", ".."].contains(&step))
@@ -171,22 +81,14 @@ impl Draft {
             name, place, style, ..
         } = parameter;
         match (place, value) {
-            (Place::Path, _) => {
-                let text = Some(joined(value, *style, encoded)?)
-                    .filter(|text| !text.is_empty())
-                    .ok_or("a part of the path cannot be empty")?;
-                for part in std::iter::once(&mut self.path).chain(&mut self.query) {
-                    *part = part.replace(&format!("{{{name}}}"), &text);
-                }
-            }
-            (_, Json::Null) => {}
             (Place::Query, Json::Object(all)) if *style == Style::Exploded => {
-                for (field, item) in all {
+                for field in all.keys() {
                     check_field(operation, &parameter.argument, field)?;
-                    add_pairs(&mut self.query, field, item, *style)?;
                 }
+                self.address.add(parameter, value)?;
             }
-            (Place::Query, _) => add_pairs(&mut self.query, name, value, *style)?,
+            (Place::Path | Place::Query, _) => self.address.add(parameter, value)?,
+            (_, Json::Null) => {}
             (Place::Header, _) => self.set(*place, name, &joined(value, *style, str::to_owned)?)?,
             (Place::Cookie, _) => self.set(*place, name, &joined(value, *style, encoded)?)?,
         }
@@ -196,11 +98,15 @@ impl Draft {
     /// Adds one text. The error does not repeat it, because it may be a credential.
     pub(crate) fn set(&mut self, place: Place, name: &str, text: &str) -> Result<(), String> {
         match place {
-            Place::Path if self.path.contains(&format!("{{{name}}}")) => {
-                self.path = self.path.replace(&format!("{{{name}}}"), &encoded(text));
+            Place::Path if self.address.path.contains(&format!("{{{name}}}")) => {
+                self.address.path = self
+                    .address
+                    .path
+                    .replace(&format!("{{{name}}}"), &encoded(text));
             }
             Place::Query | Place::Path => {
-                self.query
+                self.address
+                    .query
                     .push(format!("{}={}", encoded(name), encoded(text)))
             }
             Place::Cookie => self.cookies.push(format!("{name}={text}")),
@@ -243,12 +149,12 @@ impl Draft {
         url.set_path(&format!(
             "{}/{}",
             base.path().trim_end_matches('/'),
-            self.path.trim_start_matches('/')
+            self.address.path.trim_start_matches('/')
         ));
-        self.query.extend(base.query().map(str::to_owned));
+        self.address.query.extend(base.query().map(str::to_owned));
         url.set_query(
-            (!self.query.is_empty())
-                .then(|| self.query.join("&"))
+            (!self.address.query.is_empty())
+                .then(|| self.address.query.join("&"))
                 .as_deref(),
         );
         let mut request = Request::new(operation.method.clone(), url);

@@ -325,6 +325,8 @@ pub struct DeploymentBody {
 
 /// A record has this field of the grants beside them, because version 0.5.0 drops an agent whose grants contain an unknown key.
 const DECLARED: &str = "declared";
+/// Likewise, for version 0.6.
+const APIS: &str = "apis";
 
 /// The field of an agent's record with the number of its [`Edition`]. A capability's rules have the edition of the agent that calls it,
 /// because a new record of a capability would keep open attempts from continuing after an upgrade.
@@ -359,9 +361,11 @@ impl DeploymentBody {
     pub fn encode(&self) -> Vec<u8> {
         let mut body = serde_json::json!(self);
         if let Some(fields) = body.as_object_mut() {
-            let grants = fields.get_mut("grants").and_then(|all| all.as_object_mut());
-            let declared = grants.and_then(|grants| grants.remove_entry(DECLARED));
-            fields.extend(declared);
+            for key in [DECLARED, APIS] {
+                let grants = fields.get_mut("grants").and_then(|all| all.as_object_mut());
+                let beside = grants.and_then(|grants| grants.remove_entry(key));
+                fields.extend(beside);
+            }
             if self.role == AGENT && self.grants.edition == Edition::Current {
                 fields.insert(EDITION.to_owned(), CURRENT_EDITION.into());
             }
@@ -378,6 +382,7 @@ impl DeploymentBody {
     fn parse(bytes: &[u8]) -> Result<Self, Box<dyn std::error::Error>> {
         let mut fields = Item::decode(bytes)?.to_json();
         let declared = fields.as_object_mut().and_then(|all| all.remove(DECLARED));
+        let apis = fields.as_object_mut().and_then(|all| all.remove(APIS));
         let edition = match fields.get(EDITION) {
             None => Edition::Before0_7,
             Some(number) if *number == CURRENT_EDITION => Edition::Current,
@@ -388,6 +393,9 @@ impl DeploymentBody {
         let mut body: Self = serde_json::from_value(fields)?;
         if body.role == AGENT {
             body.grants = body.grants.in_edition(edition);
+        }
+        if let Some(apis) = apis {
+            body.grants.apis = serde_json::from_value(apis)?;
         }
         if let Some(declared) = declared {
             body.grants.declared = serde_json::from_value(declared)?;

@@ -1,8 +1,12 @@
 //! Collects the grants of an agent or a capability from the sections of a manifest.
 
 use crate::{AgentSection, CapabilitySection, Manifest};
+use manes_engine::providers::may_use_server;
 use manes_policy::budget::Budgets;
-use manes_policy::grants::{Approvers, Catalog, DirectoryGrant, Grants, PEOPLE};
+use manes_policy::grants::{
+    Approvers, Catalog, DirectoryGrant, Grants, PEOPLE, Restriction, WebApi,
+};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 impl Manifest {
@@ -40,13 +44,10 @@ impl Manifest {
             },
             people: Approvers::new(),
             secrets: agent.secrets.clone(),
+            apis: self.apis_of(agent),
             ..Grants::default()
         };
-        for line in &self.restrict {
-            if grants.reach(line) && !grants.restrict.contains(line) {
-                grants.restrict.push(line.clone());
-            }
-        }
+        grants.share_restrictions(&self.restrict);
         let people = grants.approver_names().filter_map(|name| {
             let group = self.people.get(name)?;
             Some((name.to_owned(), group.clone()))
@@ -60,6 +61,16 @@ impl Manifest {
         Grants { people, ..grants }
     }
 
+    /// The web APIs whose tools an agent may call, if it has restrictions on requests.
+    fn apis_of(&self, agent: &AgentSection) -> BTreeMap<String, WebApi> {
+        let mut lines = agent.restrict.iter().chain(self.shared_restrictions());
+        let is_restricted = lines.any(Restriction::is_on_requests);
+        let apis = self.openapi.iter();
+        apis.filter(|(name, _)| is_restricted && may_use_server(&agent.tools, name))
+            .filter_map(|(name, section)| Some((name.clone(), section.for_rules()?)))
+            .collect()
+    }
+
     /// Completes grants with what the tools in `catalog` declare about their arguments, as a host does.
     #[must_use]
     pub fn with_declared(&self, grants: Grants, catalog: &Catalog) -> Grants {
@@ -69,7 +80,7 @@ impl Manifest {
     /// Returns the grants of a capability, with absolute directories.
     #[must_use]
     pub fn capability_grants(&self, capability: &CapabilitySection) -> Grants {
-        Grants {
+        let mut grants = Grants {
             publish: Vec::new(),
             http: capability.http.clone(),
             restrict: capability.restrict.clone(),
@@ -78,7 +89,9 @@ impl Manifest {
             capabilities: capability.capabilities.clone(),
             secrets: capability.secrets.clone(),
             ..Grants::default()
-        }
+        };
+        grants.share_request_restrictions(&self.restrict, &self.flow);
+        grants
     }
 
     pub(super) fn directories(&self, grants: &[DirectoryGrant]) -> Vec<DirectoryGrant> {
@@ -91,5 +104,15 @@ impl Manifest {
                 .unwrap_or_else(|_| grant.clone())
         };
         grants.iter().map(absolute).collect()
+    }
+}
+
+impl CapabilitySection {
+    /// Its grants of requests, which are the only ones that the restrictions for all agents cover.
+    pub(crate) fn requests(&self) -> Grants {
+        Grants {
+            http: self.http.clone(),
+            ..Grants::default()
+        }
     }
 }

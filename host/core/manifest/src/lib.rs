@@ -47,6 +47,7 @@ pub mod text;
 pub mod text_file;
 mod times;
 mod toolboxes;
+mod unjudged;
 mod void_limits;
 mod witness;
 mod workflow;
@@ -341,11 +342,15 @@ impl Manifest {
             add_result(&mut self.results, name);
         }
         remove_repeated(&mut self.results);
-        self.capability.extend(
-            other
-                .capability_of(name)
-                .map(|section| (name.to_owned(), section)),
-        );
+        if let Some(mut section) = other.capability_of(name) {
+            let (mut lines, shared) = (
+                other.capability_grants(&section).restrict,
+                self.capability_grants(&section).restrict,
+            );
+            lines.retain(|line| section.restrict.contains(line) || !shared.contains(line));
+            section.restrict = lines;
+            self.capability.insert(name.to_owned(), section);
+        }
     }
 
     /// Returns the section of an agent, with absolute paths.

@@ -10,9 +10,13 @@ use super::{
     CONCURRENCY_MAX, Invalid, MCP_CONCURRENCY_DEFAULT, Manifest, SECONDS_MAX, SecretReference,
     VariableValue, check_concurrency, check_name, check_seconds,
 };
+use manes_policy::classifier::{STAND_IN, overriding_methods};
+use manes_policy::grants::WebApi;
+use manes_policy::web_api::encoded;
+use reqwest::Url;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 /// `[openapi.NAME]`.
@@ -63,6 +67,42 @@ pub struct OpenApiSection {
     #[serde(default)]
     #[schemars(range(min = 1, max = CONCURRENCY_MAX), extend("default" = MCP_CONCURRENCY_DEFAULT))]
     pub concurrency: Option<u32>,
+}
+
+/// The scheme, the authority and the path of an address, as rules spell them.
+pub(crate) fn plain_address(url: &Url) -> Option<String> {
+    let host = match url.host_str()?.trim_end_matches('.') {
+        "0.0.0.0" | "[::]" => "localhost",
+        host => host,
+    };
+    let port = url
+        .port()
+        .map(|port| format!(":{port}"))
+        .unwrap_or_default();
+    Some(format!("{}://{host}{port}{}", url.scheme(), url.path()))
+}
+
+impl OpenApiSection {
+    /// The methods that `headers` and the query of `url` name in every request.
+    #[must_use]
+    pub fn overrides(&self) -> BTreeSet<String> {
+        let texts = self.headers.iter().filter_map(|(name, value)| match value {
+            VariableValue::Text(text) => Some((name.as_str(), text.as_str())),
+            VariableValue::Secret(_) => None,
+        });
+        overriding_methods(&Vec::from_iter(texts), &self.url, &[])
+    }
+
+    /// The API for restrictions. `None` if `url` is no address, which a host refuses.
+    pub(crate) fn for_rules(&self) -> Option<WebApi> {
+        let url = Url::parse(&self.url).ok()?;
+        // A deployment records it, and the query may contain a credential.
+        let fixed = url.query_pairs();
+        let fixed = fixed.map(|(name, _)| format!("{}={STAND_IN}0", encoded(&name)));
+        let query = Vec::from_iter(fixed).join("&");
+        let address = format!("{}?{query}", plain_address(&url)?);
+        Some(WebApi::new(address, self.overrides()))
+    }
 }
 
 impl Manifest {

@@ -101,6 +101,7 @@ impl Manifest {
                         source: None,
                         build: None,
                         load: true,
+                        restrict: self.capability_grants(own).restrict,
                         ..own.clone()
                     };
                     same == section && is_file(&own.component, &component)

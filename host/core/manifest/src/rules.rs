@@ -1,7 +1,7 @@
 //! Reviews the rules of a manifest, and compares them with those of another one.
 
 use crate::void_limits::STRICT_RULES;
-use crate::{Manifest, SecretSection, place};
+use crate::{CapabilitySection, Manifest, SecretSection, place};
 use manes_engine::content::own;
 use manes_engine::providers::may_use_server;
 use manes_policy::budget::Budget;
@@ -74,6 +74,8 @@ impl Manifest {
                 grants.second_routes(&self.restrict, catalog, |server| self.address_of(server));
             if let Some(agent) = self.agent.get(name) {
                 grants.restrict.clone_from(&agent.restrict);
+            } else if let Some(capability) = self.capability.get(name) {
+                grants.restrict.clone_from(&capability.restrict);
             }
             let mut problems = grants.problems(catalog);
             routes.retain(|route| {
@@ -90,7 +92,8 @@ impl Manifest {
             .chain([("", "", &self.restrict)])
             .map(|(kind, name, lines)| {
                 let agents = self.agent.values().map(|agent| self.agent_grants(agent));
-                (kind, name, Grants::shared_problems(agents, lines, catalog))
+                let all = agents.chain(self.capability.values().map(CapabilitySection::requests));
+                (kind, name, Grants::shared_problems(all, lines, catalog))
             });
         let of_flows = self
             .flow
@@ -110,6 +113,7 @@ impl Manifest {
         });
         let placed = own
             .chain(of_flows)
+            .chain(self.unjudged_requests())
             .chain(shared)
             .chain(budgets)
             .chain(self.idle_lines(catalog))
@@ -190,10 +194,19 @@ impl Manifest {
             .chain(restricted)
             .chain(self.budgets().filter_map(|(_, budget)| budget.target()))
             .any(|name| name.split('/').next() == Some(server))
+            || self.restricts_requests_of(server)
             || (self.capability.contains_key(server)
                 && self.agent.values().any(|agent| {
                     !agent.capabilities.is_empty() && may_use_server(&agent.tools, server)
                 }))
+    }
+
+    /// Whether a restriction is about the address of a web API.
+    fn restricts_requests_of(&self, server: &str) -> bool {
+        let api = self.openapi.get(server).and_then(|api| api.for_rules());
+        let own = self.agent.values().flat_map(|agent| &agent.restrict);
+        let mut lines = own.chain(self.shared_restrictions());
+        api.is_some_and(|api| lines.any(|line| api.is_near(line)))
     }
 
     /// What the agent or capability `name` may do.

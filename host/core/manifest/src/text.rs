@@ -116,6 +116,7 @@ pub fn lines(grants: &Grants) -> String {
         flows: _,
         people: _,
         declared: _,
+        apis: _,
         edition: _,
         secrets,
     } = grants;

@@ -21,4 +21,5 @@ pub mod percent;
 pub mod stack;
 pub mod toml;
 pub mod topic;
+pub mod web_api;
 pub mod wildcard;

@@ -239,10 +239,7 @@ impl Notifier {
             .as_ref()
             .map(|user| format!("For {user}: "))
             .unwrap_or_default();
-        let call: String = format!("{user}{} {arguments}", question.about)
-            .chars()
-            .take(BLOCK_CHARS_MAX)
-            .collect();
+        let call = format!("{user}{} {arguments}", question.about);
         json!({
             "type": "approval.requested",
             "timestamp": letter.time,
@@ -261,13 +258,19 @@ impl Notifier {
     }
 }
 
-/// Escapes the three characters that Slack reads as markup, within the size of a block.
+/// Escapes the three characters that Slack reads as markup. A text that exceeds a block says so first, or a reader would take it for the whole call.
 fn slack_text(text: &str) -> String {
     let escaped = text
         .replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;");
-    escaped.chars().take(2 * BLOCK_CHARS_MAX).collect()
+    match escaped.char_indices().nth(BLOCK_CHARS_MAX) {
+        None => escaped,
+        Some((end, _)) => format!(
+            "This is only the beginning; open the question to see the whole call: {}…",
+            escaped.get(..end).unwrap_or_default()
+        ),
+    }
 }
 
 /// The first open question of a group after the record `after`, and the position up to which there is none.

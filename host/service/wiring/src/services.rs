@@ -75,7 +75,8 @@ pub async fn described_tools(manifest: &Manifest) -> Catalog {
     for (server, section) in apis.filter(|(server, _)| manifest.names_tools_of(server)) {
         if let Ok(spec) = Spec::read(manifest, server, section).await {
             let operations = Operation::all(&spec, |_| true).into_iter();
-            let schemas = operations.filter_map(|(name, found)| Some((name, found.ok()?.schema)));
+            let schemas =
+                operations.filter_map(|(name, found)| Some((name, found.ok()?.schema_for_rules())));
             catalog.insert(server.clone(), Arc::new(schemas.collect()));
         }
     }

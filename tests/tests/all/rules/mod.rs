@@ -1,10 +1,12 @@
 //! Goal: a rule does what it appears to say, or Manes reports it. Method: real processes call mocks, which count what arrives.
 
 mod capabilities;
+mod held;
 mod limits;
 mod mistakes;
 mod requests;
 mod tools;
+mod ways;
 
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, component};

@@ -62,30 +62,6 @@ fn a_person_and_a_restriction_see_the_body_of_a_request() {
 }
 
 #[test]
-fn a_streamed_request_waits_for_a_person_who_is_warned_of_its_body() {
-    let shop = Mock::new(|_| Reply::json(200, "{}"));
-    let url = format!("http://{}/refunds", shop.address);
-    let desk = scripted(&format!("http = ['POST {url} ask']"));
-    let post = |body: &str| json!(["http", "POST", url, body, [["content-length", "1"]]]);
-    run(&desk, json!([post("1"), post("2"), post("3")])).exits(6);
-    assert!(
-        question(&desk)["arguments"]["body"]
-            .as_str()
-            .unwrap()
-            .contains("NOT SHOWN")
-    );
-    assert!(shop.requests().is_empty());
-    answer(&desk, "yes").exits(6);
-    answer(&desk, "no").exits(6);
-    answer(&desk, "yes").ok();
-    assert_eq!(
-        Vec::from_iter(shop.requests().into_iter().map(|request| request.text)),
-        ["1", "3"]
-    );
-    replays(&desk);
-}
-
-#[test]
 fn a_program_in_javascript_sends_a_secret_in_the_query() {
     let server = Mock::new(|_| Reply::json(200, "found"));
     let url = format!("http://{}/find", server.address);

@@ -1,6 +1,6 @@
 //! Chooses among the security schemes of an operation.
 
-use super::parameter::Place;
+use super::Place;
 use crate::spec::{Spec, fields, text};
 use serde_json::Value as Json;
 

@@ -1,11 +1,11 @@
 //! Writes the fields of a form, URL-encoded or in parts.
 
-use super::{RESERVED, add_pairs};
 use crate::charset;
 use crate::operation::{Body, Place, Style};
 use crate::spec::text;
 use manes_format::ids::Digest;
-use percent_encoding::{percent_decode_str, percent_encode};
+use manes_policy::web_api::{add_pairs, encoded_except};
+use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value as Json};
 
 fn decoded(text: &str) -> String {
@@ -22,10 +22,7 @@ pub(crate) fn url_encoded(body: &Body, fields: &Map<String, Json>) -> Result<Vec
     let (separators, mut form) = (['&', '=', ','], String::new());
     for piece in pairs.join("&").split_inclusive(separators) {
         let (word, separator) = piece.split_at(piece.trim_end_matches(separators).len());
-        form.extend(percent_encode(
-            &charset::encode(&decoded(word), &body.media_type)?,
-            RESERVED,
-        ));
+        form += &encoded_except(&charset::encode(&decoded(word), &body.media_type)?, b"");
         form += separator;
     }
     Ok(form.into())

@@ -15,10 +15,10 @@ use crate::journal::scope::CallScope;
 use crate::recorded::bodies::{AnswerBody, QuestionBody};
 use crate::recorded::prior_writes::GivenAnswer;
 use manes_format::cbor::Item;
-use manes_format::ids::Digest;
+use manes_format::ids::{Digest, hash};
 use manes_format::record::AnswerStatus;
 use manes_format::value::Value;
-use manes_policy::classifier::{CallFacts, Classification};
+use manes_policy::classifier::{CallFacts, Classification, Sending};
 use manes_policy::grants::{Approvers, Decision, answer_time_s, denial_message};
 use manes_policy::marks::CHANGED;
 use serde_json::{Value as Json, json};
@@ -129,6 +129,22 @@ pub(super) fn named(function: &InterfaceFunction, args: &[Value]) -> Json {
 }
 
 impl CallPath {
+    /// The key under which people answer for a call. That of a request of `wasi:http` covers neither its headers nor its body, so a later
+    /// attempt could use the answer for other ones.
+    pub(super) fn question_key(&self, key: Digest, facts: &CallFacts, args: &[Value]) -> Digest {
+        match facts {
+            CallFacts::Http {
+                sending: sending @ Sending::Streamed,
+                ..
+            } if self.grants.edition.holds_requests() => {
+                let request = self.whole_request(*sending, args);
+                let request = request.map(|request| request.to_bytes());
+                Digest(hash("request", &[&key.0, &request.unwrap_or_default()]))
+            }
+            _ => key,
+        }
+    }
+
     /// Returns the approval of a call, and replaces its arguments if a person has changed them.
     pub(super) async fn approval(
         &mut self,
@@ -159,7 +175,13 @@ impl CallPath {
             }
             let arguments = match facts {
                 CallFacts::Tool { arguments, .. } => arguments.clone(),
-                CallFacts::Http { .. } => shown_request(facts, args.first()),
+                CallFacts::Http { sending, .. } => {
+                    let request = self.whole_request(*sending, args);
+                    // Only the rules of another deployment ask about a request that was not held. The next attempt has those.
+                    let why = "the rules of its agent changed while it ran";
+                    let shown = request.and_then(|request| shown_request(facts, &request));
+                    shown.ok_or_else(|| Refusal::End(AbortReason::Interrupted(why.to_owned())))?
+                }
                 // The facts do not have the messages.
                 _ => named(function, args),
             };

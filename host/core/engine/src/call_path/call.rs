@@ -5,6 +5,7 @@ use super::approval::named;
 use super::boxed::boxed;
 use super::components::{Answer, Histories};
 use super::debug::Debugging;
+use super::held::HeldRequests;
 use super::open::OpenCalls;
 use super::perform::{Begun, UNRECORDED};
 use super::progress::Progress;
@@ -29,7 +30,7 @@ use manes_format::cbor::CborReader;
 use manes_format::ids::Digest;
 use manes_format::value::{Shape, Value};
 use manes_policy::classifier::{
-    CallClassifier, CallFacts, Classification, Effect, TOOLS, body_fields,
+    CallClassifier, CallFacts, Classification, Drafts, Effect, TOOLS, body_fields,
 };
 use manes_policy::cursor::{
     CallText, Divergence, RecordedCall, RecordedOutcome, ReplayCursor, encode_args,
@@ -62,6 +63,7 @@ pub struct CallPath {
     pub(super) newer_grants: Option<Arc<Grants>>,
     limits: Limits,
     pub(super) classifier: CallClassifier,
+    pub(super) held: HeldRequests,
     /// The texts from which arguments may come, if a grant has a condition about that.
     pub(super) evidence: Option<Evidence>,
     /// Counts equal writes. The count is part of the idempotency key.
@@ -112,6 +114,8 @@ impl CallPath {
         let journal = providers.guest().journal.clone();
         let grants = providers.guest().grants.clone();
         let handles = HandleTable::new(limits.handles_max, scope.section(journal.subject()));
+        let body_bytes_max = usize::try_from(limits.call_kib << 10).unwrap_or(usize::MAX);
+        let drafts = Drafts::limited(body_bytes_max, journal.is_observed());
         let path = Self {
             handles,
             scope,
@@ -121,7 +125,8 @@ impl CallPath {
             active_grants: None,
             newer_grants: None,
             limits,
-            classifier: CallClassifier::new(),
+            classifier: CallClassifier::with_drafts(drafts),
+            held: HeldRequests::default(),
             evidence: None,
             occurrences: WriteCounter::default(),
             number: 0,
@@ -183,6 +188,18 @@ impl CallPath {
     /// # Errors
     /// Returns [`AbortReason`] inside a wasmtime error. The attempt is over.
     pub async fn call(
+        &mut self,
+        function: &InterfaceFunction,
+        args: Vec<Value>,
+    ) -> wasmtime::Result<Option<Value>> {
+        match self.held.may_concern(function) {
+            true => boxed(|| self.call_beside_held(function, args)).await,
+            false => self.call_directly(function, args).await,
+        }
+    }
+
+    /// Like [`CallPath::call`], but holds no request back.
+    pub(super) async fn call_directly(
         &mut self,
         function: &InterfaceFunction,
         args: Vec<Value>,
@@ -562,7 +579,8 @@ impl CallPath {
 
     pub(super) fn decide(&self, classification: &Classification) -> Decision {
         let evidence = self.evidence();
-        let decision = self.grants.decide(classification, &evidence);
+        let decision = self.deny_unfinished(&classification.facts);
+        let decision = decision.unwrap_or_else(|| self.grants.decide(classification, &evidence));
         match &self.active_grants {
             Some(active) => decision.and(active.decide(classification, &evidence)),
             None => decision,
@@ -590,8 +608,9 @@ impl CallPath {
             CallFacts::Capability { arguments, .. } if is_needed => {
                 *arguments = named(function, args)
             }
-            CallFacts::Http { body, .. } if is_needed => {
-                *body = args.first().and_then(body_fields).map(Box::new)
+            CallFacts::Http { body, sending, .. } if is_needed => {
+                let request = self.whole_request(*sending, args);
+                *body = request.as_deref().and_then(body_fields).map(Box::new)
             }
             _ => {}
         }

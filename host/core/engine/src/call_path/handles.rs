@@ -3,7 +3,7 @@
 
 use crate::abort::AbortReason;
 use crate::limits::LimitKey;
-use crate::provider::EXCHANGE;
+use crate::provider::{EXCHANGE, HELD};
 use manes_format::value::Handle;
 use wasmtime::Result;
 
@@ -35,12 +35,20 @@ impl HandleTable {
         self.all().find(|handle| handle.provider != provider)
     }
 
-    /// The live handles of providers. Those of an exchange are a part of the guest, which builds them again when it continues.
+    /// The live handles of providers. Those of an exchange or a held request are a part of the guest, which builds them again when it continues.
     pub fn all(&self) -> impl Iterator<Item = &Handle> {
         self.slots
             .iter()
             .flatten()
-            .filter(|handle| handle.provider != EXCHANGE)
+            .filter(|handle| ![EXCHANGE, HELD].contains(&handle.provider.as_str()))
+    }
+
+    /// Lets the number of `old` stand for `new`.
+    pub(super) fn replace(&mut self, old: &Handle, new: &Handle) {
+        let handles = self.slots.iter_mut().flatten();
+        handles
+            .filter(|handle| **handle == *old)
+            .for_each(|handle| handle.clone_from(new));
     }
 
     /// The number of live handles.

@@ -29,6 +29,7 @@ mod debug;
 mod files;
 mod follow;
 mod handles;
+mod held;
 mod meter;
 mod newer;
 mod once;

@@ -376,12 +376,13 @@ impl CallPath {
         let (Some(groups), Some(key)) = (both.as_ref().unwrap_or(decision).approvers(), key) else {
             return Ok(None);
         };
-        if self.journal.answer(&key).is_none() {
+        let asked = self.question_key(key, &classification.facts, args);
+        if self.journal.answer(&asked).is_none() {
             // People are not asked in vain.
             let facts = self.classify(function, args).facts;
             self.once(OnceStep::Check, &facts, Some(key)).await?;
         }
-        self.approval(function, call, (classification, groups), key, args)
+        self.approval(function, call, (classification, groups), asked, args)
             .await
             .map(Some)
     }

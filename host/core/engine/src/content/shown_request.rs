@@ -1,6 +1,8 @@
 //! An HTTP request as a person sees it who has to approve it.
 
 use super::json_text::inexact_number;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, body_fields};
 use manes_policy::grants::request_url;
@@ -27,8 +29,8 @@ fn masked(name: &str, separator: &str, value: &str) -> String {
     [name, separator, if is_credential { "***" } else { value }].concat()
 }
 
-/// `request` is the first argument of the call, which contains the headers and the body unless the guest streams them.
-pub(crate) fn shown_request(facts: &CallFacts, request: Option<&Value>) -> Json {
+/// `None` unless `request` contains the headers and the body.
+pub(crate) fn shown_request(facts: &CallFacts, request: &Value) -> Option<Json> {
     let mut url = request_url(facts).unwrap_or_default();
     if let Some((address, query)) = url.split_once('?') {
         let pair = |pair: &str| {
@@ -40,22 +42,23 @@ pub(crate) fn shown_request(facts: &CallFacts, request: Option<&Value>) -> Json 
             Vec::from_iter(query.split('&').map(pair)).join("&")
         );
     }
-    let field = |name| request?.field(name);
-    let (Some(Value::List(headers)), Some(Value::Bytes(bytes))) = (field("headers"), field("body"))
+    let (Value::List(headers), Value::Bytes(bytes)) =
+        (request.field("headers")?, request.field("body")?)
     else {
-        let warning = "NOT SHOWN: this component streams its request, so a yes allows any headers and any body";
-        return json!({ "url": url, "body": warning });
+        return None;
     };
     let header = |pair: &Value| {
         let [name, value]: [String; 2] = serde_json::from_value(pair.to_json()).ok()?;
         Some(masked(&name, ": ", &value))
     };
-    let text = String::from_utf8_lossy(bytes);
+    let headers = Vec::from_iter(headers.iter().filter_map(header));
+    let Ok(text) = str::from_utf8(bytes) else {
+        return Some(
+            json!({ "url": url, "headers": headers, "body_base64": STANDARD.encode(bytes) }),
+        );
+    };
     // The fields of a form would not show which of them belong together.
-    let is_exact_json = text.trim_start().starts_with('{') && inexact_number(&text).is_none();
-    let body = request
-        .filter(|_| is_exact_json)
-        .and_then(body_fields)
-        .unwrap_or_else(|| text.into());
-    json!({ "url": url, "headers": Vec::from_iter(headers.iter().filter_map(header)), "body": body })
+    let is_exact_json = text.trim_start().starts_with('{') && inexact_number(text).is_none();
+    let fields = is_exact_json.then(|| body_fields(request)).flatten();
+    Some(json!({ "url": url, "headers": headers, "body": fields.unwrap_or_else(|| text.into()) }))
 }

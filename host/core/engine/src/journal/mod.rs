@@ -323,6 +323,13 @@ impl Journal {
         }
     }
 
+    /// Adds to an observed call the facts of its request with the whole body.
+    pub(crate) fn observe_finished(&self, call: u64, facts: manes_policy::classifier::CallFacts) {
+        if let Some(observer) = &self.observer {
+            observer.observe_finished(call, facts);
+        }
+    }
+
     /// The attempt that this journal belongs to.
     #[must_use]
     pub fn subject(&self) -> &AttemptContext {

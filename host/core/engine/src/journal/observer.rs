@@ -1,6 +1,6 @@
 //! Collects the calls of an attempt, so that a replay can check them against other grants.
 
-use manes_policy::classifier::Classification;
+use manes_policy::classifier::{CallFacts, Classification};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Decision;
 use parking_lot::Mutex;
@@ -15,6 +15,8 @@ pub struct ObservedCall {
     pub classification: Classification,
     /// The decision of the attempt's own grants.
     pub decision: Decision,
+    /// The facts of a request with the body that the guest has written after this call.
+    pub finished: Option<CallFacts>,
 }
 
 /// The collected calls of one attempt.
@@ -34,8 +36,16 @@ impl CallObserver {
             function: function.to_string(),
             classification: classification.clone(),
             decision: decision.clone(),
+            finished: None,
         };
         self.0.lock().push(observed);
+    }
+
+    pub(super) fn observe_finished(&self, call: u64, facts: CallFacts) {
+        let mut calls = self.0.lock();
+        if let Some(sent) = calls.iter_mut().rev().find(|sent| sent.call == Some(call)) {
+            sent.finished = Some(facts);
+        }
     }
 
     /// Removes and returns the collected calls.

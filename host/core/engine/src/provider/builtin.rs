@@ -10,6 +10,7 @@ use manes_format::ids::{Digest, FlowId};
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::{EffectClaims, Functions};
+use manes_policy::web_api::Route;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -116,6 +117,16 @@ impl BuiltinCapability {
         let known = Arc::make_mut(&mut self.tools);
         for (name, schema) in tools {
             known.entry(name).or_insert(schema);
+        }
+        self
+    }
+
+    /// Tells rules which requests its tools send.
+    #[must_use]
+    pub fn with_routes(mut self, routes: impl IntoIterator<Item = (String, Route)>) -> Self {
+        let known = Arc::make_mut(&mut self.tools);
+        for (name, route) in routes {
+            route.add_to(known.entry(name).or_default());
         }
         self
     }

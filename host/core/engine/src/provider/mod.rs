@@ -51,6 +51,8 @@ use std::sync::Arc;
 
 /// Stands for the provider in the handles of a server's request and response. No section can have this name.
 pub(crate) const EXCHANGE: &str = ":exchange";
+/// Likewise, in the handles for the response to a request that the host holds back.
+pub(crate) const HELD: &str = ":held";
 
 /// The providers of the granted interfaces, by the compatible name of each interface.
 pub type Capabilities = BTreeMap<String, Arc<dyn ProviderFactory>>;

@@ -10,7 +10,6 @@ use crate::provider::per_user::ActingUser;
 use crate::provider::secrets::{UserTokens, hide};
 use crate::provider::user_secret::NoCredential;
 use crate::provider::{GuestContext, SendableSecrets};
-use crate::recorded::ends::is_safe;
 use crate::scheduling::quota::{QuotaShare, Quotas};
 use bytes::{Bytes, BytesMut};
 use futures_util::future::{BoxFuture, FutureExt as _, Shared};
@@ -22,7 +21,7 @@ use http_body_util::{BodyExt as _, StreamBody};
 use hyper_util::rt::TokioIo;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
-use manes_policy::classifier::normal_path;
+use manes_policy::classifier::{normal_path, writing_method};
 use manes_policy::grants::Grants;
 use manes_system::Network;
 use std::sync::Arc;
@@ -51,8 +50,8 @@ pub(super) struct Dialler {
     pub(super) grants: Arc<Grants>,
     /// The credentials that requests can contain.
     pub(super) secrets: SendableSecrets,
-    /// The fetch for which the last request of `wasi:http` waits, and the method of that request.
-    pub(super) fetching: Option<(Fetch, http::Method)>,
+    /// The fetch for which the last request of `wasi:http` waits, and whether that request may change something.
+    pub(super) fetching: Option<(Fetch, bool)>,
     past: Option<Arc<dyn Past>>,
 }
 
@@ -61,6 +60,8 @@ type Fetch = Shared<BoxFuture<'static, Result<UserTokens, NoCredential>>>;
 /// The number of pieces of a request's body that may wait to be sent. The guest can continue to
 /// write while earlier pieces become durable.
 const BODY_PIECES: usize = 15;
+/// The same if a request may be held until its body is whole. Each piece is recorded, so the limits of the records bound their size.
+const HELD_BODY_PIECES: usize = 1 << 24;
 /// The size of one piece in bytes.
 const BODY_PIECE_BYTES: usize = 16 << 10;
 /// Collected data is sent at this size. Collecting lets one sync of the ledger serve many small
@@ -73,6 +74,14 @@ const IDEMPOTENCY_KEY: http::HeaderName = http::HeaderName::from_static("idempot
 type Connection = Box<dyn Future<Output = Result<(), Error>> + Send>;
 type Exchange =
     Box<dyn Future<Output = Result<(http::Response<WasiBody>, Connection), Error>> + Send>;
+
+/// The method by which a request with this body may change something.
+pub(super) fn writes_by<B>(request: &http::Request<B>, body: &[u8]) -> Option<String> {
+    let headers = request.headers().iter();
+    let headers = headers.filter_map(|(name, value)| Some((name.as_str(), value.to_str().ok()?)));
+    let (method, address) = (request.method().as_str(), request.uri().to_string());
+    writing_method(method, &Vec::from_iter(headers), &address, body)
+}
 
 impl Dialler {
     pub(super) fn new(guest: &GuestContext, key: Option<Digest>) -> Self {
@@ -105,8 +114,8 @@ impl Dialler {
     }
 
     /// Takes back the effect that the call path has counted for a request which was not sent.
-    pub(super) fn take_back(&self, method: &http::Method, agent_call: u64) {
-        if self.key.is_some() && !is_safe(&method.as_str().to_ascii_uppercase()) {
+    pub(super) fn take_back(&self, is_write: bool, agent_call: u64) {
+        if self.key.is_some() && is_write {
             self.journal.subject().effects.take_back(agent_call);
         }
     }
@@ -122,7 +131,7 @@ impl Dialler {
     ) -> Result<Vec<Bytes>, String> {
         // The key is the same in every attempt. A key that the guest sets itself is kept. Requests
         // that only read need no key.
-        if let Some(key) = self.key.filter(|_| !request.method().is_safe())
+        if let Some(key) = self.key.filter(|_| writes_by(request, &[]).is_some())
             && let Ok(value) = http::HeaderValue::from_str(&key.to_string())
         {
             request
@@ -171,7 +180,7 @@ impl Dialler {
             return self.start(request, options, &UserTokens::new());
         };
         let dialler = self.clone();
-        self.fetching = Some((fetch.clone(), request.method().clone()));
+        self.fetching = Some((fetch.clone(), writes_by(&request, &[]).is_some()));
         Box::new(async move {
             let tokens = fetch
                 .await
@@ -251,18 +260,12 @@ impl WasiHttpHooks for Dialler {
             return Box::new(async move {
                 let (head, body) = request.into_parts();
                 let body = body.collect().await?.to_bytes();
-                match past.respond(
-                    real.journal.subject(),
-                    head.method.as_str(),
-                    &head.uri.to_string(),
-                    &body,
-                ) {
-                    None => {
-                        Box::into_pin(
-                            real.exchange(http::Request::from_parts(head, whole(body)), options),
-                        )
-                        .await
-                    }
+                let request = http::Request::from_parts(head, whole(body.clone()));
+                let method = writes_by(&request, &body);
+                let method = method.unwrap_or_else(|| request.method().to_string());
+                let address = request.uri().to_string();
+                match past.respond(real.journal.subject(), &method, &address, &body) {
+                    None => Box::into_pin(real.exchange(request, options)).await,
                     Some(recorded) => {
                         let response = recorded
                             .ok()
@@ -278,7 +281,10 @@ impl WasiHttpHooks for Dialler {
     }
 
     fn p2_outgoing_body_buffer_chunks(&mut self) -> usize {
-        BODY_PIECES
+        match self.grants.may_await_bodies() {
+            true => HELD_BODY_PIECES,
+            false => BODY_PIECES,
+        }
     }
 
     fn p2_outgoing_body_chunk_size(&mut self) -> usize {

@@ -1,6 +1,6 @@
 //! Started HTTP requests. Each one is a single call without handles, over the same connections as `wasi:http`.
 
-use super::dial::Dialler;
+use super::dial::{Dialler, writes_by};
 use crate::abort::AbortReason;
 use crate::content::{header, native};
 use crate::journal::logins::{RequestTexts, Seal};
@@ -151,12 +151,15 @@ impl Requests {
             }
             None => return Err(ProviderFailure::Trap("the request is missing".to_owned())),
         };
+        let body = match call.args.first().and_then(|request| request.field("body")) {
+            Some(Value::Bytes(body)) => body.as_slice(),
+            _ => &[],
+        };
+        let writing = writes_by(&request, body);
         if let Some(past) = &self.0.host.past
-            && let Some(Value::Bytes(body)) =
-                call.args.first().and_then(|request| request.field("body"))
             && let Some(recorded) = past.respond(
                 self.0.journal.subject(),
-                request.method().as_str(),
+                writing.as_deref().unwrap_or(request.method().as_str()),
                 &request.uri().to_string(),
                 body,
             )
@@ -176,7 +179,7 @@ impl Requests {
             }
             seal => seal.and_then(Result::ok).flatten(),
         };
-        let is_safe = request.method().is_safe();
+        let is_safe = writing.is_none();
         let dialler = Dialler::new(&self.0, call.key);
         let fetched = match dialler.fetch(&request) {
             Some(fetch) => fetch.await,
@@ -189,7 +192,7 @@ impl Requests {
                 return Err(ProviderFailure::Unknown(lack.to_string()));
             }
             Err(lack) => {
-                dialler.take_back(request.method(), call.agent_call);
+                dialler.take_back(!is_safe, call.agent_call);
                 return Ok(Some(match lack {
                     NoCredential::Denied(why) => error("denied", why),
                     NoCredential::Unavailable(why) => error("unavailable", why),

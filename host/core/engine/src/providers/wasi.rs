@@ -261,12 +261,12 @@ impl WasiInstance {
         let outcome = files.call(wasi, function, call.number, args).await?;
         let outcome = bodies.after(function, outcome, instead_of_closed);
         // Only an error of the call that sends a request says that it has changed nothing. A repeated one may have done so before.
-        if let Some((fetch, method)) = wasi.data_mut().dialler.fetching.take()
+        if let Some((fetch, is_write)) = wasi.data_mut().dialler.fetching.take()
             && let (Err(lack), false) = (fetch.await, call.is_repeated)
             && let Some(Value::Result(Ok(Some(response)))) = &outcome
         {
             wasi.drop_handle(std::slice::from_ref(response)).await?;
-            wasi.data_mut().dialler.take_back(&method, call.agent_call);
+            wasi.data_mut().dialler.take_back(is_write, call.agent_call);
             let why = Value::Option(Some(Box::new(Value::String(internal_error(lack)))));
             let error = Value::Variant("internal-error".to_owned(), Some(Box::new(why)));
             return Ok(Some(Value::err(Some(error))));

@@ -7,6 +7,7 @@ use manes_format::record::{CallStatus, EndStatus};
 use manes_format::value::Value;
 use manes_ledger::Entry;
 use manes_policy::classifier::CallFacts;
+pub use manes_policy::classifier::is_safe;
 use manes_policy::marks;
 use serde_json::{Value as Json, json};
 
@@ -71,20 +72,14 @@ pub fn doubts_error(outcome: &Entry) -> bool {
 pub(crate) fn has_changed_nothing(facts: &CallFacts, returned: Option<&Value>) -> bool {
     match (facts, returned) {
         (_, Some(Value::Result(Err(_)))) => true,
-        (CallFacts::Http { method, .. }, Some(Value::Result(Ok(Some(response))))) => {
+        (CallFacts::Http { .. }, Some(Value::Result(Ok(Some(response))))) => {
             match response.field("status") {
-                Some(Value::U16(status)) => is_safe(method) || is_refusal((*status).into()),
+                Some(Value::U16(status)) => facts.is_safe_request() || is_refusal((*status).into()),
                 _ => false,
             }
         }
         _ => false,
     }
-}
-
-/// True for an HTTP method that only reads.
-#[must_use]
-pub fn is_safe(method: &str) -> bool {
-    ["GET", "HEAD", "OPTIONS", "TRACE"].contains(&method)
 }
 
 /// True if a server answers with this HTTP status instead of performing a request.

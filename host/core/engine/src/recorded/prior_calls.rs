@@ -13,7 +13,6 @@
 mod read;
 mod resources;
 
-use super::ends::is_safe;
 use crate::interface::Interface;
 use manes_format::ids::{ActivationId, Digest, hash};
 use manes_format::value::{Handle, Origin, Value};
@@ -68,7 +67,7 @@ struct PriorResult {
 pub(crate) fn is_effect(function: &FunctionId, effect: Effect, facts: &CallFacts) -> bool {
     match facts {
         CallFacts::Model { .. } => false,
-        CallFacts::Http { method, .. } if is_safe(method) => false,
+        CallFacts::Http { .. } if facts.is_safe_request() => false,
         _ => effect == Effect::Write || starts_tasks(function),
     }
 }

@@ -2,14 +2,14 @@
 
 use super::bodies::{AnswerBody, CallBody, QuestionBody};
 use super::calls::{self, MissingRecord};
-use super::ends::{doubts_error, is_refusal, is_safe, status_in, was_not_made};
+use super::ends::{doubts_error, is_refusal, status_in, was_not_made};
 use super::prior_calls::starts_tasks;
 use crate::content::own::{self, Step};
 use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::{AnswerStatus, RecordKind};
 use manes_ledger::Entry;
-use manes_policy::classifier::{Effect, MODELS, REQUESTS, TOOLS};
+use manes_policy::classifier::{Effect, MODELS, REQUESTS, TOOLS, writing_method};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::grants::PEOPLE;
 use manes_policy::marks::CONFIRMED;
@@ -101,7 +101,7 @@ fn keyed(records: &[Entry]) -> Result<Vec<(Digest, Write)>, MissingRecord> {
     }
     let mut writes: Vec<(Digest, Write)> = Vec::new();
     for records in attempts.values() {
-        let mut request = WasiRequest::default();
+        let mut request = WasiRequests::default();
         for call in calls::whole(records)? {
             request.learn(&call);
             if let Some((step, outcome)) = own_step(&call) {
@@ -156,42 +156,98 @@ fn keyed(records: &[Entry]) -> Result<Vec<(Digest, Write)>, MissingRecord> {
     Ok(writes)
 }
 
-/// What a guest has set in its latest request of `wasi:http`, by the name of the setter.
+/// What a guest has set in the requests and fields of `wasi:http`, by their handles.
 #[derive(Default)]
-struct WasiRequest(HashMap<String, String>);
+struct WasiRequests(HashMap<String, RequestParts>);
 
-impl WasiRequest {
-    fn learn(&mut self, call: &RecordedCall) {
-        if call.function.name == "[constructor]outgoing-request" {
-            self.0.clear();
-        } else if let Some(part) = call
-            .function
-            .name
-            .strip_prefix("[method]outgoing-request.set-")
-        {
-            let value = match arguments(call).last() {
-                Some(Item::Array(some)) => text(some.first()),
-                Some(Item::Map(case)) => text(case.first().map(|(name, _)| name)).to_uppercase(),
-                _ => return,
-            };
-            self.0.insert(part.to_owned(), value);
-        }
+#[derive(Default, Clone)]
+struct RequestParts {
+    /// By the name of the setter.
+    set: HashMap<String, String>,
+    headers: Vec<(String, String)>,
+}
+
+/// The name and the value of a header. Several values become one.
+fn header(pair: &[Item]) -> (String, String) {
+    let value = match pair.last() {
+        Some(Item::Array(all)) => Vec::from_iter(all.iter().map(|one| text(Some(one)))).join(","),
+        single => text(single),
+    };
+    (text(pair.first()), value)
+}
+
+fn headers(list: Option<&Item>) -> Vec<(String, String)> {
+    let pair = |pair: &Item| match pair {
+        Item::Array(pair) => Some(header(pair)),
+        _ => None,
+    };
+    match list {
+        Some(Item::Array(pairs)) => pairs.iter().filter_map(pair).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The request in words, if it may change something.
+fn writing(
+    method: &str,
+    headers: &[(String, String)],
+    address: &str,
+    body: &str,
+) -> Option<String> {
+    let headers = Vec::from_iter(headers.iter().map(|(name, value)| (&**name, &**value)));
+    let method = writing_method(method, &headers, address, body.as_bytes())?;
+    Some(format!("{method} {address}"))
+}
+
+impl WasiRequests {
+    fn learn(&mut self, call: &RecordedCall) -> Option<()> {
+        (call.function.unversioned() == "wasi:http/types").then_some(())?;
+        let args = arguments(call);
+        let subject = text(args.first());
+        let parts = match call.function.name.as_str() {
+            "[static]fields.from-list" => RequestParts {
+                headers: headers(args.first()),
+                ..RequestParts::default()
+            },
+            "[method]fields.clone" | "[constructor]outgoing-request" => {
+                self.0.get(&subject)?.clone()
+            }
+            "[method]fields.set" | "[method]fields.append" => {
+                let added = header(args.get(1..)?);
+                self.0.entry(subject).or_default().headers.push(added);
+                return Some(());
+            }
+            name => {
+                let part = name.strip_prefix("[method]outgoing-request.set-")?;
+                let value = match args.last()? {
+                    Item::Array(some) => text(some.first()),
+                    Item::Map(case) => text(case.first().map(|(name, _)| name)).to_uppercase(),
+                    _ => return None,
+                };
+                let parts = self.0.entry(subject).or_default();
+                return parts.set.insert(part.to_owned(), value).map(drop);
+            }
+        };
+        let RecordedOutcome::Returned(bytes) = &call.outcome else {
+            return None;
+        };
+        let returned = Item::decode(bytes).ok()?;
+        let handle = text(returned.get("ok").or(Some(&returned)));
+        self.0.insert(handle, parts).map(drop)
     }
 
-    fn target(&self) -> Option<String> {
-        let method = self.0.get("method").filter(|method| !is_safe(method))?;
-        let part = |name| self.0.get(name).map_or("", String::as_str);
-        Some(format!(
-            "{method} {}{}",
-            part("authority"),
-            part("path-with-query")
-        ))
+    fn target(&self, request: Option<&Item>) -> Option<String> {
+        let parts = self.0.get(&text(request))?;
+        let part = |name| parts.set.get(name).map(String::as_str);
+        let address = ["authority", "path-with-query"].map(|name| part(name).unwrap_or_default());
+        let method = part("method").unwrap_or("GET");
+        writing(method, &parts.headers, &address.concat(), "")
     }
 }
 
 fn describe(
     call: &RecordedCall,
-    request: &WasiRequest,
+    request: &WasiRequests,
     is_doubted: impl Fn() -> bool,
 ) -> Option<Write> {
     let returned = match &call.outcome {
@@ -226,8 +282,9 @@ fn describe(
         }
         REQUESTS => {
             let field = |name| text(args.first().and_then(|request| request.get(name)));
-            let method = Some(field("method")).filter(|method| !is_safe(method))?;
-            (write.target, write.arguments) = (format!("{method} {}", field("url")), field("body"));
+            let sent = headers(args.first().and_then(|request| request.get("headers")));
+            write.arguments = field("body");
+            write.target = writing(&field("method"), &sent, &field("url"), &write.arguments)?;
             if let Some(response) = part("ok")
                 && let Some(&Item::Uint(status)) = response.get("status")
             {
@@ -240,7 +297,8 @@ fn describe(
         }
         // The response is spread over many later calls.
         "wasi:http/outgoing-handler" => {
-            (write.target, write.result, write.is_certain) = (request.target()?, None, false)
+            (write.target, write.result, write.is_certain) =
+                (request.target(args.first())?, None, false)
         }
         files if files.starts_with("wasi:filesystem/") || files.starts_with("wasi:io/") => {
             return None;

@@ -35,14 +35,19 @@ pub fn body_fields(request: &Value) -> Option<Json> {
     }
 }
 
-fn values_of<'a>(headers: &'a [Value], wanted: &str) -> Vec<&'a str> {
-    let value = |header: &'a Value| match header {
-        Value::Tuple(pair) if pair.first()?.as_str()?.eq_ignore_ascii_case(wanted) => {
-            pair.last()?.as_str()
-        }
+/// The names and values in the `headers` of such a request.
+pub(super) fn header_pairs<'a>(headers: &'a [Value]) -> Vec<(&'a str, &'a str)> {
+    let pair = |header: &'a Value| match header {
+        Value::Tuple(pair) => Some((pair.first()?.as_str()?, pair.last()?.as_str()?)),
         _ => None,
     };
-    headers.iter().filter_map(value).collect()
+    headers.iter().filter_map(pair).collect()
+}
+
+fn values_of<'a>(headers: &'a [Value], wanted: &str) -> Vec<&'a str> {
+    let pairs = header_pairs(headers).into_iter();
+    let named = pairs.filter(|(name, _)| name.eq_ignore_ascii_case(wanted));
+    named.map(|(_, value)| value).collect()
 }
 
 /// The fields of a query or a form. Each is a list, because it can occur several times.

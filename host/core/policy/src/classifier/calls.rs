@@ -1,9 +1,11 @@
 //! `manes:calls`. A started call is classified as a call of its own function, so only the functions that wait for one
 //! have entries here, and the request that `http-calls` starts.
 
+use super::body::header_pairs;
 use super::call::{ClassifiedCall, WRONG_ARGUMENT_TYPE};
 use super::facts::{Classification, Effect};
 use super::http::request_facts;
+use super::overrides::overriding_methods;
 use manes_format::value::Value;
 
 /// The interface of started HTTP requests.
@@ -26,9 +28,17 @@ fn send(request: Option<&Value>) -> Classification {
     let Some((scheme, authority, path)) = url_parts(url) else {
         return Classification::refused("the address does not begin with https:// or http://");
     };
+    let field = |name| request?.field(name);
+    let named = match (field("headers"), field("body")) {
+        (Some(Value::List(headers)), Some(Value::Bytes(body))) => {
+            overriding_methods(&header_pairs(headers), "", body)
+        }
+        _ => Default::default(),
+    };
+    let facts = request_facts(method, Some(scheme), Some(authority), Some(path));
     Classification {
         effect: Effect::Write,
-        facts: request_facts(method, Some(scheme), Some(authority), Some(path)),
+        facts: facts.overridden_by(named),
     }
 }
 

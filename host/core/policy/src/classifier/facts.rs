@@ -5,9 +5,11 @@
 //! The `Display` implementation of [`CallFacts`] escapes and shortens it.
 
 use super::json::json_or_text;
+use super::overrides::is_safe;
 use manes_format::value::Value;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// Longest excerpt of guest text in a message, in characters: enough to recognise a path, too short
@@ -80,6 +82,24 @@ impl fmt::Display for FileAccess {
     }
 }
 
+/// How much of a request the host has at a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sending {
+    /// The call contains the headers and the body.
+    Whole,
+    /// Earlier calls of `wasi:http` have given the headers and the whole body.
+    Streamed,
+    /// The host lacks the end of the body, or the headers.
+    Unfinished {
+        /// True if the missing part may name another method.
+        may_override: bool,
+        /// The least size of a body that is too long to be collected.
+        too_long: Option<usize>,
+    },
+    /// The request has left, and the call reads its response.
+    Response,
+}
+
 /// The resource that a call touches, in the terms of grants.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CallFacts {
@@ -99,6 +119,10 @@ pub enum CallFacts {
         path: String,
         /// The fields of the body, for restrictions. `None` if the body is not known, or has no single clear reading.
         body: Option<Box<Json>>,
+        /// The other methods that it names in a header, its query or its form. Many servers perform such a method instead.
+        overrides: BTreeSet<String>,
+        /// How much of it is known.
+        sending: Sending,
     },
     /// A file or directory.
     File {
@@ -259,6 +283,23 @@ impl CallFacts {
 }
 
 impl CallFacts {
+    /// True for a request that changes nothing, whichever of its methods the server performs.
+    #[must_use]
+    pub fn is_safe_request(&self) -> bool {
+        let Self::Http {
+            method,
+            overrides,
+            sending,
+            ..
+        } = self
+        else {
+            return false;
+        };
+        let is_unclear =
+            matches!(sending, Sending::Unfinished { may_override, .. } if *may_override);
+        !is_unclear && is_safe(method) && overrides.iter().all(|named| is_safe(named))
+    }
+
     /// The name of the called model or tool. Budgets count these calls.
     #[must_use]
     pub fn target(&self) -> Option<&str> {
@@ -440,6 +481,8 @@ mod tests {
     fn a_message_hides_the_query_and_escapes_what_a_guest_wrote() {
         let http = |scheme: &str, port| CallFacts::Http {
             body: None,
+            overrides: BTreeSet::new(),
+            sending: Sending::Whole,
             method: "GET".into(),
             scheme: scheme.into(),
             host: "example.com".into(),

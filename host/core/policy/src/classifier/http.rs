@@ -10,10 +10,12 @@ use super::call::{
     ClassifiedCall, HandleUpdate, UNKNOWN_HANDLE, WRONG_ARGUMENT_TYPE, is_ok,
     same_facts_for_handles,
 };
-use super::facts::{CallFacts, Classification, Effect};
+use super::facts::{CallFacts, Classification, Effect, Sending};
 use super::handle::{HandleFacts, RequestFacts, RequestPart};
+use super::overrides::overriding_methods;
 use super::target::{method_of, path_of, scheme_of};
 use manes_format::value::Value;
+use std::collections::BTreeSet;
 
 /// Begins the text that a recorded request has in place of a credential.
 pub const STAND_IN: &str = "manes-hidden-";
@@ -46,14 +48,18 @@ fn plain_facts(request: &RequestFacts) -> RequestPart<CallFacts> {
     let (host, port) = request.authority.clone()?;
     let path = request.path.clone()?;
     let port = port.unwrap_or(if scheme == "http" { 80 } else { 443 });
-    Ok(CallFacts::Http {
+    let named = overriding_methods(&[], &path, &[]);
+    let facts = CallFacts::Http {
         method,
         scheme,
         host,
         port,
         path,
         body: None,
-    })
+        overrides: BTreeSet::new(),
+        sending: Sending::Whole,
+    };
+    Ok(facts.overridden_by(named))
 }
 
 fn authority_parts(text: &str) -> RequestPart<(String, Option<u16>)> {
@@ -200,7 +206,10 @@ fn new_request() -> RequestFacts {
 
 /// `handle` consumes the request, whether it succeeds or fails.
 fn request_sent(call: &ClassifiedCall<'_>, outcome: &Value) -> Vec<HandleUpdate> {
-    let Classification { facts, .. } = send(call);
+    let Classification { mut facts, .. } = send(call);
+    if let CallFacts::Http { sending, .. } = &mut facts {
+        *sending = Sending::Response;
+    }
     let mut updates = same_facts_for_handles(outcome, &HandleFacts::Response { request: facts });
     updates.extend(call.handle(0).map(|request| (request.clone(), None)));
     updates
@@ -298,11 +307,8 @@ mod tests {
 
     /// A request to which the setters are applied in order.
     fn request(guest: &mut Guest, setters: &[(&str, Value)]) -> Value {
-        let (_, request) = guest.new_handle(
-            TYPES,
-            "[constructor]outgoing-request",
-            &[handle("fields", 900)],
-        );
+        let (_, fields) = guest.new_handle(TYPES, "[constructor]fields", &[]);
+        let (_, request) = guest.new_handle(TYPES, "[constructor]outgoing-request", &[fields]);
         for (name, value) in setters {
             let name = format!("[method]outgoing-request.set-{name}");
             assert_eq!(
@@ -329,6 +335,8 @@ mod tests {
     fn http(method: &str, scheme: &str, host: &str, port: u16, path: &str) -> CallFacts {
         CallFacts::Http {
             body: None,
+            overrides: BTreeSet::new(),
+            sending: Sending::Streamed,
             method: method.into(),
             scheme: scheme.into(),
             host: host.into(),
@@ -423,10 +431,13 @@ mod tests {
         let mut guest = Guest::default();
         let request = request(&mut guest, &[authority("example.com")]);
         let (_, future) = send(&mut guest, &request);
-        let read = Classification {
+        let mut read = Classification {
             effect: Effect::Read,
             facts: http("GET", "https", "example.com", 443, "/"),
         };
+        if let CallFacts::Http { sending, .. } = &mut read.facts {
+            *sending = Sending::Response;
+        }
 
         let response = handle("incoming-response", 50);
         let ready = some(Value::ok(Some(Value::ok(Some(response.clone())))));
@@ -507,8 +518,8 @@ mod tests {
     #[test]
     fn a_hook_sees_the_same_facts() {
         assert_eq!(
-            request_facts("GET", None, Some("example.com"), None),
-            facts(&[authority("example.com")])
+            request_facts("GET", None, Some("example.com"), None).to_value(),
+            facts(&[authority("example.com")]).to_value()
         );
         assert!(matches!(
             request_facts("GET", None, None, None),

@@ -2,6 +2,7 @@
 //! its package.
 
 use super::call::{ClassifiedCall, HandleUpdate, KnownHandles};
+use super::drafts::Drafts;
 use super::facts::{CallFacts, Classification, Effect};
 use super::handle::HandleFacts;
 use super::{
@@ -23,6 +24,7 @@ const DROP_PREFIX: &str = "[resource-drop]";
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CallClassifier {
     handles: KnownHandles,
+    drafts: Drafts,
 }
 
 /// The rules of one package: its entries, and the handle facts that follow from outcomes.
@@ -38,11 +40,34 @@ impl CallClassifier {
         Self::default()
     }
 
+    /// A classifier that collects the requests of `wasi:http` in `drafts`.
+    #[must_use]
+    pub fn with_drafts(drafts: Drafts) -> Self {
+        Self {
+            handles: KnownHandles::new(),
+            drafts,
+        }
+    }
+
+    /// The requests of `wasi:http` that are not sent yet.
+    #[must_use]
+    pub const fn drafts(&self) -> &Drafts {
+        &self.drafts
+    }
+
     /// Classifies a call before it is made. This never fails: a function without an entry is a
     /// write, and input without a single clear reading is refused.
     #[must_use]
     pub fn classify(&self, function: &FunctionId, args: &[Value]) -> Classification {
+        let described = |entry: Classification| match args.first() {
+            Some(Value::Handle(request)) if function.name == "handle" => Classification {
+                facts: self.drafts.describe(request, entry.facts),
+                effect: entry.effect,
+            },
+            _ => entry,
+        };
         self.entry(function, args)
+            .map(described)
             .unwrap_or_else(|| match owner_of(function) {
                 FunctionOwner::Known { .. } => {
                     Classification::refused("this function of the interface is not supported")
@@ -75,6 +100,7 @@ impl CallClassifier {
         args: &[Value],
         outcome: Option<&Value>,
     ) {
+        self.drafts.observe(function, args, outcome);
         if function.name.starts_with(DROP_PREFIX) {
             if let Some(handle) = args.first().and_then(Value::as_handle) {
                 self.forget(handle);

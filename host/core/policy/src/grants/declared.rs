@@ -230,6 +230,7 @@ impl Grants {
         catalog: &Catalog,
         place_of: impl Fn(&str) -> Option<&'a str>,
     ) -> Self {
+        self.add_routes(catalog);
         self.declared = Declared::default();
         let readers = self.readers();
         if readers.is_empty() {

@@ -20,7 +20,7 @@
 
 mod reach;
 
-pub(super) use reach::readings;
+pub(super) use reach::{LOOPBACK, readings};
 
 use super::capability::OnUnknown;
 use super::conditional::ConditionalGrant;

@@ -4,8 +4,10 @@ use super::conditional::ConditionalGrant;
 use super::conditions::{Argument, Conditions, values};
 use super::http::HttpGrant;
 use super::set::Grants;
+use crate::classifier::{CallFacts, Sending};
 use crate::wildcard::{address, matches_text};
 use serde_json::Value as Json;
+use std::borrow::Cow;
 
 /// The meaning of the rules in a deployment record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -15,6 +17,25 @@ pub enum Edition {
     /// What the manual describes.
     #[default]
     Current,
+}
+
+impl Edition {
+    /// False where a request of `wasi:http` left before its body, and the answer of people counted for any body.
+    #[must_use]
+    pub const fn holds_requests(self) -> bool {
+        matches!(self, Self::Current)
+    }
+}
+
+/// What restrictions took a call for: only itself, and without a streamed body. `None` in the current edition.
+pub(super) fn only_reading(edition: Edition, facts: &CallFacts) -> Option<Cow<'_, CallFacts>> {
+    let mut facts = (edition == Edition::Before0_7).then_some(Cow::Borrowed(facts))?;
+    if matches!(&*facts, CallFacts::Http { sending, .. } if *sending != Sending::Whole)
+        && let CallFacts::Http { body, sending, .. } = facts.to_mut()
+    {
+        (*body, *sending) = (None, Sending::Whole);
+    }
+    Some(facts)
 }
 
 impl Grants {

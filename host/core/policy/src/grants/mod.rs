@@ -16,6 +16,7 @@
 //! * A capability claims the effects of its own functions. The operator can raise these effects,
 //!   and no setting can lower them.
 
+mod apis;
 mod approval;
 mod capability;
 mod conditional;
@@ -34,6 +35,7 @@ mod minimal;
 mod once;
 mod outline;
 mod publish;
+mod requests;
 mod restriction;
 mod review;
 mod rule;
@@ -45,6 +47,7 @@ mod target;
 #[cfg(test)]
 mod tests;
 
+pub use apis::WebApi;
 pub use approval::{
     ANSWER_SECONDS_MAX, ApproverGroup, Approvers, Verdict, Vote, answer_time_s, changed_arguments,
     may_answer, verdict,

@@ -13,7 +13,7 @@ use super::capability::{CapabilityGrant, CapabilityGrantError};
 use super::conditions::{Approval, ConditionError, ConditionReader, Conditions};
 use super::decision::Decision;
 use super::evidence::{Evidence, Spelling};
-use super::http::{self, HttpGrantError};
+use super::http::{self, HttpGrant, HttpGrantError};
 use super::legacy;
 use super::once::{Once, UsedValue};
 use super::target::Target;
@@ -106,6 +106,34 @@ impl Restriction {
             Target::Tool(name) => Some(name),
             _ => None,
         }
+    }
+
+    /// The restricted requests.
+    pub(super) const fn request(&self) -> Option<&HttpGrant> {
+        match &self.target {
+            Target::Request(address) => Some(address),
+            _ => None,
+        }
+    }
+
+    /// The same restriction, which denies where this one asks.
+    #[must_use]
+    pub fn without_question(&self) -> Self {
+        let mut line = self.clone();
+        if self.approval().is_some() {
+            line.demand = Demand::Deny;
+        }
+        line
+    }
+
+    /// True if it asks people about calls that none of these restrictions plainly denies.
+    #[must_use]
+    pub fn asks_despite(&self, others: &[Self]) -> bool {
+        let denies = |other: &Self| {
+            *other == self.without_question()
+                || (other.is_total() && other.target.restricts_all(&self.target))
+        };
+        self.approval().is_some() && !others.iter().any(denies)
     }
 
     /// True if it can ask people about a call of this tool.
@@ -260,7 +288,7 @@ impl Restriction {
     fn hint(&self, facts: &CallFacts) -> &'static str {
         match facts {
             CallFacts::Http { body: None, .. } if self.reads_body() => {
-                "; the host reads a body only if it is unambiguous JSON or a form, has that content type, and is not streamed"
+                "; the host reads a body only if it is unambiguous JSON or a form, and has that content type"
             }
             _ => "",
         }

@@ -3,6 +3,7 @@
 //! Grants are part of the record of a deployment. Unknown keys are errors, and written grants read
 //! back as the same grants.
 
+use super::apis::WebApi;
 use super::approval::{ApproverGroup, Approvers};
 use super::capability::{CapabilityGrant, OnUnknown};
 use super::conditional::{self, ConditionalGrant, covering, memory_arguments, request_arguments};
@@ -19,7 +20,6 @@ use super::once::UsedValue;
 use super::publish::PublishGrant;
 use super::restriction::Restriction;
 use super::rule::{self, Rule};
-use super::target::Target;
 use crate::budget::Budgets;
 use crate::classifier::{
     CallFacts, Classification, Effect, FileAccess, MEMORY, MODELS, PEERS, PROOFS, SCHEDULES, TASKS,
@@ -77,6 +77,9 @@ pub struct Grants {
     /// What the schemas of tools say about the arguments that these rules read. A manifest does not contain this.
     #[serde(skip_serializing_if = "Declared::is_empty")]
     pub declared: Declared,
+    /// The web APIs whose requests a restriction may cover, by the names of their sections. A manifest does not contain this either.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub apis: BTreeMap<String, WebApi>,
     /// The meaning that the rules have. Only [`Grants::in_edition`] changes it.
     #[serde(skip)]
     pub edition: Edition,
@@ -94,7 +97,7 @@ impl Grants {
     }
 
     /// The restrictions of the agent, and those of the flows whose topics are wanted.
-    fn restrictions_in<'a>(
+    pub(super) fn restrictions_in<'a>(
         &'a self,
         is_wanted: impl Fn(&Pattern) -> bool + 'a,
     ) -> impl Iterator<Item = &'a Restriction> {
@@ -134,7 +137,8 @@ impl Grants {
         }
     }
 
-    pub(super) fn decide_written(&self, facts: &CallFacts, evidence: &Evidence) -> Decision {
+    /// The decision of the grants of the agent and of its flow, without restrictions.
+    pub(super) fn decide_granted(&self, facts: &CallFacts, evidence: &Evidence) -> Decision {
         let rules = self.flows.iter();
         let mut rules = rules.filter(|(topic, _)| evidence.is_in_flow(topic));
         if let CallFacts::Event {
@@ -145,13 +149,14 @@ impl Grants {
             let why = "a scheduled event would begin a flow without the rules of";
             return Decision::never(format!("{why} [flow.{}]", quoted(topic.as_str())));
         }
-        let granted = rules
+        rules
             .filter_map(|(topic, rules)| rules.decide(topic, facts, evidence))
-            .fold(self.decide_facts(facts, evidence), Decision::and);
-        let restricted = self
-            .restrictions_in(|topic| evidence.is_in_flow(topic))
-            .filter_map(|restriction| restriction.decide(facts, evidence));
-        match restricted.reduce(Decision::and) {
+            .fold(self.decide_facts(facts, evidence), Decision::and)
+    }
+
+    pub(super) fn decide_written(&self, facts: &CallFacts, evidence: &Evidence) -> Decision {
+        let granted = self.decide_granted(facts, evidence);
+        match self.restricted(facts, evidence) {
             None => granted,
             // The denial must not suggest a grant, because none would help.
             Some(denied @ Decision::Deny { .. }) => denied,
@@ -190,8 +195,11 @@ impl Grants {
                 used.extend(once.used(name, arguments)?);
             }
         }
+        let readings = self.readings(facts);
         for restriction in self.restrictions_in(|topic| evidence.is_in_flow(topic)) {
-            used.extend(restriction.used(facts)?);
+            for reading in &readings {
+                used.extend(restriction.used(reading)?);
+            }
         }
         Ok(used)
     }
@@ -200,7 +208,8 @@ impl Grants {
     #[must_use]
     pub fn offer_tool(&self, name: &str) -> bool {
         let forbids = |line: &Restriction| {
-            line.is_total() && line.tool().is_some_and(|own| matches_text(own, name))
+            let names_it = line.tool().is_some_and(|own| matches_text(own, name));
+            line.is_total() && (names_it || self.covers_all_requests(line, name))
         };
         self.tools.iter().any(|rule| rule.matches(name)) && !self.restrict.iter().any(forbids)
     }
@@ -217,8 +226,8 @@ impl Grants {
             .chain(of_flows)
             .any(|grant| grant.conditions().approval().is_some())
             || self.restrictions().any(|line| {
-                line.reads_body()
-                    || (line.asks_or_counts() && matches!(line.target, Target::Request(_)))
+                let is_sent = |restricted| self.http.iter().any(|own| own.is_near(restricted));
+                (line.reads_body() || line.asks_or_counts()) && line.request().is_some_and(is_sent)
             })
     }
 
@@ -264,7 +273,7 @@ impl Grants {
                     || flows.any(|rules| rules.capabilities.as_deref().is_some_and(need))
                     || self.restrictions().any(|line| line.covers(facts))
             }
-            CallFacts::Http { .. } => self.restrictions().any(|line| line.covers(facts)),
+            CallFacts::Http { .. } => self.restrictions().any(Restriction::is_on_requests),
             _ => false,
         }
     }
@@ -428,6 +437,9 @@ impl Grants {
             }
             CallFacts::Http { method, .. } => {
                 let of_method = match method.as_str() {
+                    own if crate::classifier::is_safe(own) && !facts.is_safe_request() => {
+                        OnUnknown::Fail
+                    }
                     "GET" | "HEAD" | "OPTIONS" | "TRACE" => OnUnknown::Repeat,
                     _ => OnUnknown::Fail,
                 };
@@ -964,6 +976,8 @@ mod tests {
         assert_eq!(full().on_unknown(&capability("x:y/z")), OnUnknown::Fail);
         let request = |method: &str| CallFacts::Http {
             body: None,
+            overrides: BTreeSet::new(),
+            sending: crate::classifier::Sending::Whole,
             method: method.into(),
             scheme: "https".into(),
             host: "example.com".into(),

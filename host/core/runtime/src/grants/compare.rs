@@ -4,6 +4,7 @@ use super::{ReplayedAttempt, ReplayedFlow};
 use crate::attempt_record::AttemptRecord;
 use crate::manifest::Manifest;
 use manes_api::{PolicyDifference, PolicyReply};
+use manes_policy::classifier::Classification;
 use manes_policy::grants::{Catalog, Decision};
 use manes_policy::toml::quoted;
 
@@ -66,7 +67,16 @@ fn check(
     for call in calls {
         reply.judged += u64::from(call.decision.is_allowed());
         let known = evidence.before(call.call.unwrap_or(u64::MAX));
-        let decision = grants.decide(&call.classification, &known);
+        // A host holds a request until its body is whole, if a rule needs that.
+        let decision = match grants.awaited_body(&call.classification.facts, &known) {
+            None => grants.decide(&call.classification, &known),
+            Some(denial) => call.finished.clone().map_or(denial, |facts| {
+                let effect = call.classification.effect;
+                let unfinished = grants.awaited_body(&facts, &known);
+                unfinished
+                    .unwrap_or_else(|| grants.decide(&Classification { effect, facts }, &known))
+            }),
+        };
         let differences = match (&call.decision, &decision) {
             (Decision::Allow { .. }, Decision::Deny { .. }) => &mut reply.denied,
             (Decision::Deny { .. }, Decision::Allow { .. }) => &mut reply.allowed,

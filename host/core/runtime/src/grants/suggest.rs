@@ -262,6 +262,7 @@ fn manifest_text(
                 let mut grants = least.grants();
                 grants.budgets.own.clone_from(&body.grants.budgets.own);
                 grants.secrets.clone_from(&body.grants.secrets);
+                grants.apis.clone_from(&body.grants.apis);
                 let is_own = |line: &Restriction| {
                     line.tool()
                         .is_some_and(|tool| own::tool(tool, &body.config).is_some())

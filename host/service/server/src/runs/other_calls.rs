@@ -64,10 +64,10 @@ fn part(value: Option<&Value>, pointer: &str) -> Option<String> {
     )
 }
 
-/// The name, the arguments and the result. `request` collects the parts of a request of `wasi:http`, which takes many calls.
+/// The name, the arguments and the result. `request` collects the parts of each request of `wasi:http`, which takes many calls.
 fn describe<'a>(
     call: &'a CallView,
-    request: &mut HashMap<&'a str, String>,
+    request: &mut HashMap<(String, &'a str), String>,
 ) -> Option<(String, String, Option<String>)> {
     let (interface, function) = call.function.split_once('#')?;
     let argument = |pointer| part(call.args.as_ref(), pointer).unwrap_or_default();
@@ -78,7 +78,7 @@ fn describe<'a>(
             .as_object()
             .and_then(|cases| cases.keys().next().cloned());
         request.insert(
-            name,
+            (argument("/0"), name),
             case.or_else(|| part(value.get(0).or(Some(value)), ""))?,
         );
         return None;
@@ -100,9 +100,10 @@ fn describe<'a>(
                 .map(|status| format!("HTTP {status} {}", result("/ok/body").unwrap_or_default())),
         )),
         "wasi:http/outgoing-handler" => {
-            let method = request.remove("method").unwrap_or_else(|| "get".to_owned());
+            let method = request.remove(&(argument("/0"), "method"));
+            let method = method.unwrap_or_else(|| "get".to_owned());
             let url = ["authority", "path-with-query"]
-                .map(|name| request.remove(name).unwrap_or_default());
+                .map(|name| request.remove(&(argument("/0"), name)).unwrap_or_default());
             let name = format!("{} {}", method.to_uppercase(), url.concat());
             Some((
                 name,

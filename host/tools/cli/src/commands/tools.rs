@@ -182,7 +182,8 @@ pub(super) async fn catalog(
     for tool in lists.into_iter().flatten().flatten() {
         if let Some((server, name)) = tool.name.split_once('/') {
             Arc::make_mut(catalog.entry(server.to_owned()).or_default())
-                .insert(name.to_owned(), tool.parameters);
+                .entry(name.to_owned())
+                .or_insert(tool.parameters);
         }
     }
     Ok((catalog, missing))
@@ -246,12 +247,12 @@ async fn of_server(
     Ok(current.keys().chain(removed).map(view).collect())
 }
 
-/// `others` gets the operations that cannot be tools. A host lets restrictions name them, but no grant.
+/// `catalog` also gets the operations that cannot be tools. A host lets restrictions name them, but no grant.
 async fn of_api(
     manifest: &Manifest,
     server: &str,
     section: &OpenApiSection,
-    others: &mut Catalog,
+    catalog: &mut Catalog,
 ) -> Result<Vec<ToolView>, String> {
     let spec = Spec::read(manifest, server, section).await?;
     let operations = Operation::all(&spec, |_| true);
@@ -261,17 +262,17 @@ async fn of_api(
     let mut tools = Vec::new();
     for (name, operation) in operations {
         match operation {
-            Ok(operation) => tools.push(ToolView::new(
-                server,
-                &name,
-                &operation.description,
-                operation.schema,
-            )),
+            Ok(operation) => {
+                Arc::make_mut(catalog.entry(server.to_owned()).or_default())
+                    .insert(name.clone(), operation.schema_for_rules());
+                let about = &operation.description;
+                tools.push(ToolView::new(server, &name, about, operation.schema));
+            }
             Err(why) => {
                 print_note!("{server}/{name} is not a tool: {}", render::plain(&why));
                 let mut grants = manifest.agent.values().flat_map(|agent| &agent.tools);
                 if !grants.any(|grant| grant.name() == format!("{server}/{name}")) {
-                    Arc::make_mut(others.entry(server.to_owned()).or_default())
+                    Arc::make_mut(catalog.entry(server.to_owned()).or_default())
                         .insert(name, serde_json::Value::Null);
                 }
             }

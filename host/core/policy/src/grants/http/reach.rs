@@ -6,6 +6,9 @@ use crate::grants::conditional::{numbered, request_arguments};
 use crate::percent;
 use serde_json::{Value as Json, json};
 
+/// The names of this machine. A restriction on one of them covers all.
+pub(in crate::grants) const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
+
 impl HttpGrant {
     /// Whether a server may take a request for one to this address. A grant has to err on the narrow side, and a restriction on the wide one.
     pub(in crate::grants) fn resembles(&self, facts: &CallFacts) -> bool {
@@ -53,7 +56,8 @@ impl HttpGrant {
             (one, other) if one != other => return None,
             _ => {}
         }
-        if !self.hosts.includes(&grant.hosts) {
+        let is_local = |own: &Self| LOOPBACK.iter().any(|name| own.hosts.matches(name));
+        if !(self.hosts.includes(&grant.hosts) || (is_local(self) && is_local(grant))) {
             part.hosts = grant
                 .hosts
                 .includes(&self.hosts)
@@ -76,6 +80,19 @@ impl HttpGrant {
             method: self.method.clone(),
             ..server.clone()
         })
+    }
+
+    /// Whether a restriction covers an address of this grant, with any method.
+    pub(in crate::grants) fn is_near(&self, restriction: &Self) -> bool {
+        let any = Self {
+            method: None,
+            ..self.clone()
+        };
+        restriction.part_of(&any).is_some()
+    }
+
+    pub(in crate::grants) fn has_path_of(&self, other: &Self) -> bool {
+        self.path == other.path
     }
 
     /// The address in a form that all spellings of a restriction share. Stored hashes depend on it.

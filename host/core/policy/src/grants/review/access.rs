@@ -2,6 +2,7 @@
 
 use super::Line;
 use super::names::{lacks_argument, place};
+use crate::grants::apis::Covered;
 use crate::grants::conditions::{Approval, Conditions};
 use crate::grants::outline::Catalog;
 use crate::grants::restriction::Demand;
@@ -53,7 +54,7 @@ pub(super) struct Clause {
 pub(super) enum Scope {
     Everywhere,
     Flows(Pattern),
-    /// A wildcard that crosses the one of the target.
+    /// A wildcard that crosses the one of the target, or some requests of a tool.
     Part(Target),
     PartInFlows(Target, Pattern),
 }
@@ -207,7 +208,13 @@ impl Policy<'_> {
         });
         let everywhere = self.grants.restrict.iter().map(|line| (line, None));
         for (own, topic) in everywhere.chain(of_flows) {
+            let of_requests = match target {
+                Target::Tool(name) => self.grants.covered_requests(own, name, self.catalog),
+                _ => None,
+            };
             let scope = match own.target.part_of(target) {
+                None if of_requests == Some(Covered::All) => Scope::Everywhere,
+                None if of_requests.is_some() => Scope::Part(own.target.clone()),
                 Some(_)
                     if own
                         .when

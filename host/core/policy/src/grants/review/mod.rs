@@ -70,9 +70,14 @@ impl Grants {
     pub fn problems(&self, catalog: &Catalog) -> Vec<Problem> {
         let lines = self.lines();
         let mut problems = names::check(&lines, &self.restrict, catalog);
+        let reaches_api = |line: &Restriction| self.reach_api(line, catalog);
         let void = void::among_grants(&lines)
             .into_iter()
-            .chain(void::with_restrictions(&lines, &self.restrict));
+            .chain(void::with_restrictions(
+                &lines,
+                &self.restrict,
+                &reaches_api,
+            ));
         // A misspelt name explains the other problems of its rule.
         let void: Vec<Problem> = void
             .filter(|void| problems.iter().all(|named| named.rule != void.rule))
@@ -91,9 +96,12 @@ impl Grants {
         if restrict.is_empty() {
             return Vec::new();
         }
-        let lines = Vec::from_iter(agents.flat_map(|agent| agent.lines()));
+        let agents = Vec::from_iter(agents);
+        let lines = Vec::from_iter(agents.iter().flat_map(Self::lines));
+        let reaches_api =
+            |line: &Restriction| agents.iter().any(|agent| agent.reach_api(line, catalog));
         let mut problems = names::check(&lines, restrict, catalog);
-        let void = void::with_restrictions(&lines, restrict);
+        let void = void::with_restrictions(&lines, restrict, &reaches_api);
         let is_new = |void: &Problem| problems.iter().all(|named| named.rule != void.rule);
         let mut void = Vec::from_iter(void.into_iter().filter(is_new));
         // The server knows the name of such a tool, and the line holds for agents that are loaded later.
@@ -156,9 +164,8 @@ impl Grants {
     /// Whether a restriction covers a call that these grants name.
     #[must_use]
     pub fn reach(&self, restriction: &Restriction) -> bool {
-        self.lines()
-            .iter()
-            .any(|line| restriction.target.part_of(&line.target).is_some())
+        let covers = |line: &Line| restriction.target.part_of(&line.target).is_some();
+        self.lines().iter().any(covers) || self.reach_route(restriction)
     }
 
     fn lines(&self) -> Vec<Line> {

@@ -190,7 +190,12 @@ fn as_restrictions(line: &Line, siblings: &[&Line]) -> Option<String> {
     Some(format!("{RESTRICT} = [{}]", texts.join(", ")))
 }
 
-pub(super) fn with_restrictions(lines: &[Line], restrictions: &[Restriction]) -> Vec<Problem> {
+/// `reaches_api` says whether a restriction covers requests of a granted tool.
+pub(super) fn with_restrictions(
+    lines: &[Line],
+    restrictions: &[Restriction],
+    reaches_api: &dyn Fn(&Restriction) -> bool,
+) -> Vec<Problem> {
     let forbidden = lines.iter().filter_map(|line| {
         // With the same name, the restriction is plainly meant to switch the grant off.
         let is_wider = |own: &&Restriction| {
@@ -206,14 +211,19 @@ pub(super) fn with_restrictions(lines: &[Line], restrictions: &[Restriction]) ->
     });
     restrictions
         .iter()
-        .filter_map(|restriction| idle(restriction, lines, restrictions))
+        .filter_map(|line| idle(line, lines, restrictions, reaches_api(line)))
         .chain(forbidden)
         .collect()
 }
 
 /// The problem of a restriction that no granted call reaches.
 #[expect(clippy::too_many_lines, reason = "split it before it grows")]
-fn idle(restriction: &Restriction, lines: &[Line], all: &[Restriction]) -> Option<Problem> {
+fn idle(
+    restriction: &Restriction,
+    lines: &[Line],
+    all: &[Restriction],
+    reaches_api: bool,
+) -> Option<Problem> {
     let Restriction { target, .. } = restriction;
     let problem = |kind, fault, correction| {
         Some(Problem {
@@ -238,7 +248,7 @@ fn idle(restriction: &Restriction, lines: &[Line], all: &[Restriction]) -> Optio
         .iter()
         .filter(|line| target.part_of(&line.target).is_some())
         .collect();
-    let Some(first) = granted.first() else {
+    if granted.is_empty() && !reaches_api {
         // The name of a tool is checked against its server, but nothing else would reveal a slip in an address.
         if let Some(tool) = restriction.tool().filter(|_| restriction.is_total()) {
             // A program's own tools need no grant.
@@ -263,6 +273,7 @@ fn idle(restriction: &Restriction, lines: &[Line], all: &[Restriction]) -> Optio
         };
         let (kind, correction) = match target {
             Target::Tool(_) => (ProblemKind::Void, correction),
+            Target::Request(_) => (ProblemKind::Misleading, correction),
             _ => (
                 ProblemKind::Misleading,
                 format!(
@@ -275,7 +286,7 @@ fn idle(restriction: &Restriction, lines: &[Line], all: &[Restriction]) -> Optio
             format!("covers no call that `{key}` grants, and a restriction grants nothing"),
             correction,
         );
-    };
+    }
     if restriction
         .unless
         .as_ref()
@@ -320,13 +331,18 @@ fn idle(restriction: &Restriction, lines: &[Line], all: &[Restriction]) -> Optio
             other.to_string(),
             "remove that line, or raise its limit".to_owned(),
         ),
-        None if granted.iter().all(|line| is_exempt(&line.conditions)) => (
-            first.text.clone(),
-            format!(
-                "grant {} without that limit",
-                quoted(&first.target.to_string())
-            ),
-        ),
+        None if let Some(first) = granted.first()
+            && !reaches_api
+            && granted.iter().all(|line| is_exempt(&line.conditions)) =>
+        {
+            (
+                first.text.clone(),
+                format!(
+                    "grant {} without that limit",
+                    quoted(&first.target.to_string())
+                ),
+            )
+        }
         None => return None,
     };
     problem(
