@@ -70,11 +70,7 @@ impl Try {
 }
 
 /// Records an event, unless it is the retry of one that is recorded.
-pub(super) async fn record(
-    state: &HostState,
-    event: Checked,
-    this: Try,
-) -> Result<Submitted, RouteError> {
+async fn record(state: &HostState, event: Checked, this: Try) -> Result<Submitted, RouteError> {
     let sent = &event.submission;
     let content = digest(&sent.submitter, &sent.topic, &sent.content);
     let user = sent.content.extensions.get(USER).map(String::as_str);
@@ -111,11 +107,20 @@ pub(super) async fn record(
     work.await.map_err(|_| HostError::Stopped)?
 }
 
-/// Like [`record`], for a client that does not count its tries. Also returns the content by which its retry is recognised.
-pub(super) async fn record_uncounted(
+/// Like [`record`], for any client. If it neither counts its tries nor names its event by a key or an id, the result also has the
+/// content by which its retry is recognised.
+pub(super) async fn record_once(
     state: &HostState,
     event: Checked,
-) -> Result<(Submitted, Digest), RouteError> {
+    headers: &HeaderMap,
+    has_id: bool,
+) -> Result<(Submitted, Option<Digest>), RouteError> {
+    if let Some(this) = Try::of(headers) {
+        return Ok((record(state, event, this).await?, None));
+    }
+    if has_id || has_key(headers) {
+        return Ok((event.record(&state.host).await?, None));
+    }
     let sent = &event.submission;
     let content = digest(&sent.submitter, &sent.topic, &sent.content);
     if let Some(first) = state.requests.take_unanswered(content, state.host.now_ns())
@@ -130,10 +135,10 @@ pub(super) async fn record_uncounted(
                 receipt,
                 known: None,
             },
-            content,
+            Some(content),
         ));
     }
-    Ok((event.record(&state.host).await?, content))
+    Ok((event.record(&state.host).await?, Some(content)))
 }
 
 /// True if the user has said the same in that flow, but to another version of an answer.

@@ -93,7 +93,7 @@ impl Sending {
             },
             headers,
         )?;
-        let is_identified = retries::has_key(headers) || id.is_some();
+        let has_id = id.is_some();
         event.id = event.id.or(id);
         let was_named = event.thread.is_some();
         follows.take_if(|follows| was_named && *follows == Follows::NewThread);
@@ -150,14 +150,7 @@ impl Sending {
         if is_text {
             content.data = EventData::Text(json!(chat.text + &chat.references).to_string());
         }
-        let (submitted, content) = match retries::Try::of(headers) {
-            Some(this) => (retries::record(&state, event, this).await?, None),
-            None if is_identified => (event.record(&state.host).await?, None),
-            None => {
-                let (submitted, content) = retries::record_uncounted(&state, event).await?;
-                (submitted, Some(content))
-            }
-        };
+        let (submitted, content) = retries::record_once(&state, event, headers, has_id).await?;
         Ok(Run::new(state, client, submitted, None).retried_as(content))
     }
 }
