@@ -101,7 +101,10 @@ fn tools_keep_their_state_over_a_crash() {
         (view["status"] == "done").then_some(())
     });
     up.terminate();
-    assert_eq!(model.requests().pop().unwrap().results(), ["2"]);
+    assert_eq!(
+        model.requests().pop().unwrap().results(),
+        ["1", "done", "2"]
+    );
 }
 
 #[test]
