@@ -56,6 +56,9 @@ impl CallPath {
                 {
                     return Ok(None);
                 }
+                if call.key.is_some_and(|key| self.prior.was_refused(&key)) {
+                    return Ok(None);
+                }
                 // The earlier call changed a resource of that attempt, not the same resource of
                 // this one.
                 let mut has_handles = false;

@@ -50,6 +50,8 @@ pub struct PriorCalls {
     pending: HashMap<Digest, (u64, String)>,
     /// The positions of the outcomes in the followed attempt, and in those that it has followed, by the key of the call.
     positions: HashMap<Digest, Vec<u64>>,
+    /// The keys of the requests that a server has refused, or has not received, when they were last sent.
+    refused: HashSet<Digest>,
     /// True if a model has answered anew while an effect was pending.
     has_asked_again: bool,
 }
@@ -121,11 +123,18 @@ impl PriorCalls {
         for attempt in attempts {
             let read = ReadCall::all(attempt.calls, activation, imports);
             versioned.extend(read.iter().filter_map(ReadCall::versioned_entry));
+            let refused = resources::refused_requests(&read);
+            for RecordedCall { number, key, .. } in read.iter().map(|call| &call.recorded) {
+                match key {
+                    Some(key) if refused.contains(number) => followed.refused.insert(*key),
+                    Some(key) => followed.refused.remove(key),
+                    None => continue,
+                };
+            }
             let keys: HashSet<Digest> = read.iter().filter_map(|call| call.key).collect();
             if !followed.pending.keys().all(|key| keys.contains(key)) {
                 continue;
             }
-            let refused = resources::refused_requests(&read);
             let effect = |call: &ReadCall| {
                 let (key, number) = (call.key?, call.recorded.number);
                 let counts = (call.may_have_taken_effect() && !refused.contains(&number))
@@ -270,6 +279,11 @@ impl PriorCalls {
     pub fn last_effect(&self) -> Option<(u64, u64)> {
         let last = self.pending.values().map(|(number, _)| *number).max()?;
         Some((self.attempt.0, last))
+    }
+
+    /// True if the request with this key is known to have changed nothing.
+    pub(crate) fn was_refused(&self, key: &Digest) -> bool {
+        self.refused.contains(key)
     }
 
     /// The positions of the outcomes that the call with this key has had in the followed attempts, in order.
