@@ -293,7 +293,7 @@ pub struct DeploymentBody {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub waiting_is_free: bool,
     /// Maximum number of attempts for one event.
-    #[serde(default = "attempts_default")]
+    #[serde(default = "crate::legacy::attempts")]
     pub attempts: u64,
     /// The manifest's `retry_for`, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -323,7 +323,7 @@ pub struct DeploymentBody {
     pub engine: Digest,
 }
 
-/// A record has this field of the grants beside them, because version 0.5.0 drops an agent whose grants contain an unknown key.
+/// A record has this field of the grants beside them, where a host that does not know it can ignore it.
 const DECLARED: &str = "declared";
 /// Likewise, for version 0.6.
 const APIS: &str = "apis";
@@ -332,11 +332,6 @@ const APIS: &str = "apis";
 /// because a new record of a capability would keep open attempts from continuing after an upgrade.
 const EDITION: &str = "edition";
 const CURRENT_EDITION: u64 = 1;
-
-/// Records of old hosts do not have this field. These hosts made one attempt for each event.
-const fn attempts_default() -> u64 {
-    1
-}
 
 impl DeploymentBody {
     /// The `concurrency` that the manifest has set.

@@ -10,6 +10,7 @@ pub mod content;
 pub mod deploy;
 pub mod interface;
 pub mod journal;
+mod legacy;
 pub mod limits;
 pub mod provider;
 pub mod providers;

@@ -3,12 +3,12 @@
 use super::bodies::{CallBody, REFUSED};
 use crate::abort::AbortReason;
 use crate::content::inquiry::ASKS;
+use crate::legacy;
 use manes_format::record::{CallStatus, EndStatus};
 use manes_format::value::Value;
 use manes_ledger::Entry;
 use manes_policy::classifier::CallFacts;
 pub use manes_policy::classifier::is_safe;
-use manes_policy::marks;
 use serde_json::{Value as Json, json};
 
 /// The note of a call that returned an error although its capability had caused an effect.
@@ -101,10 +101,8 @@ pub fn was_over_budget(outcome: &Entry) -> bool {
     let Some(notes) = CallBody::of(outcome).and_then(|body| body.notes) else {
         return false;
     };
-    // Up to version 0.3, the records contained only the text of a refusal.
-    let old = notes.get(REFUSED).and_then(|why| why.as_text());
-    notes.get(OVER_BUDGET).is_some()
-        || old.is_some_and(|why| why.starts_with(marks::OLD_BUDGET_REFUSAL))
+    let why = notes.get(REFUSED).and_then(|why| why.as_text());
+    notes.get(OVER_BUDGET).is_some() || why.is_some_and(legacy::is_budget_refusal)
 }
 
 /// True if a model may have refused the messages of the call.
