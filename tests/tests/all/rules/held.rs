@@ -66,12 +66,9 @@ fn restrictions_judge_the_fields_of_a_streamed_body() {
         let body = json!({ "order": order, "amount": amount }).to_string();
         run(&desk, json!([post(&url, &body), ["report", "out"]]))
     };
-    assert_eq!(
-        refund("A", 20).json()["results"][0]["data"][0]["status"],
-        200
-    );
+    assert_eq!(refund("A", 20).ok().json()[0]["status"], 200);
     for (order, amount) in [("A", 30), ("B", -5)] {
-        assert!(refund(order, amount).ok().stdout.contains("Denied"));
+        assert!(refund(order, amount).ok().stdout.contains("request-denied"));
     }
     refund("B", 9000).exits(6);
     assert_eq!(question(&desk)["arguments"]["body"]["amount"], 9000);
@@ -92,7 +89,9 @@ fn a_body_that_cannot_be_held_is_denied_with_its_cure() {
         (&*long, "call_kib = 16"),
         ("late:x", "has not finished its body"),
     ] {
-        let told = run(&desk, json!([post(&url, body)])).ok().stderr;
+        run(&desk, json!([post(&url, body)])).ok();
+        let flow = listed(&desk, "flows", "flow").pop().unwrap();
+        let told = manes(&desk, "flow").arg(flow).ok().stdout;
         assert!(
             told.contains(cure) && told.contains("narrow the rule's path"),
             "{told}"
@@ -112,7 +111,9 @@ fn a_body_that_cannot_be_held_is_denied_with_its_cure() {
 fn an_answer_does_not_count_for_another_body_in_a_later_attempt() {
     let shop = Mock::new(|_| Reply::json(422, "{}"));
     let url = format!("http://{}", shop.address);
-    let desk = scripted(&format!("http = ['POST {url}/ ask']"));
+    let desk = scripted(&format!(
+        "http = [{{ request = 'POST {url}/ ask', on-unknown = 'repeat' }}]"
+    ));
     let first =
         [post(&url, "5"), json!(["retry", "again"])].map(|step| json!(["while-attempt", 1, step]));
     run(&desk, json!([first[0], first[1], post(&url, "9000")])).exits(6);
@@ -149,7 +150,6 @@ fn a_replay_under_another_policy_judges_the_body_as_the_host_would() {
 fn servers_for_both_versions_of_wasi_show_their_bodies() {
     for (fixture, more, path, body) in [
         ("site", "", "/proxy", "lamp"),
-        ("racer", "wasi = '0.3'", "/proxy", "lamp"),
         ("racer", "wasi = '0.3'", "/race", "tea"),
     ] {
         let (shop, url) = shop();

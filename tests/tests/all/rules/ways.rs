@@ -173,7 +173,7 @@ fn a_get_that_names_a_writing_method_is_not_repeated() {
             null,
             [["x-http-method-override", method]]
         ]);
-        run(&desk, json!([get, ["retry", "again"]])).exits(3);
+        run(&desk, json!([get, ["trap"]])).exits(3);
         assert_eq!(shop.requests().len() - before, times, "{method}");
     }
 }
@@ -206,7 +206,7 @@ fn shared_restrictions_cover_the_requests_of_a_capability() {
     replays(&desk);
     edit(&desk, "top never", "top ask");
     let cure = format!("restrict = [\"POST {url}/top never\"]");
-    run(&desk, json!([])).refuses(1, &["[capability.echo]", &cure]);
+    run(&desk, json!([])).refuses(2, &["[capability.echo]", &cure]);
     edit(&desk, "[flow.a]", &format!("{cure}\n[flow.a]"));
     run(&desk, json!([])).ok();
 }
@@ -235,7 +235,7 @@ fn a_way_that_the_host_cannot_judge_is_refused() {
             "results",
             "restrict = ['* 127.0.0.1:8700/ never']\nresults",
         );
-        manes(&desk, "grants show a").refuses(1, &["cannot judge", named]);
+        manes(&desk, "grants show a").refuses(2, &["cannot judge", named]);
         edit(&desk, "8700/ never", "8701/admin never");
         manes(&desk, "grants show a").ok();
     }

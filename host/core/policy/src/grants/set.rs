@@ -435,13 +435,10 @@ impl Grants {
                 });
                 most_cautious(covering.map(|(_, grant)| grant.on_unknown())).unwrap_or_default()
             }
-            CallFacts::Http { method, .. } => {
-                let of_method = match method.as_str() {
-                    own if crate::classifier::is_safe(own) && !facts.is_safe_request() => {
-                        OnUnknown::Fail
-                    }
-                    "GET" | "HEAD" | "OPTIONS" | "TRACE" => OnUnknown::Repeat,
-                    _ => OnUnknown::Fail,
+            CallFacts::Http { .. } => {
+                let of_method = match facts.is_safe_request() {
+                    true => OnUnknown::Repeat,
+                    false => OnUnknown::Fail,
                 };
                 let covering = covering(&self.http, |grant| grant.matches(facts));
                 let choices = covering.map(|(_, grant)| grant.on_unknown().unwrap_or(of_method));
