@@ -78,12 +78,13 @@ impl SearchTool {
             None => None,
         };
         account.log();
+        // Most folders have a file that is no document, so only a search without its model counts as incomplete.
+        let loss = account.warning.clone().map(|why| Loss::new(why).note());
         warnings.extend(account.warning.take());
         let passages = self
             .index
             .with(move |index| index.search(&query, vector.as_ref(), limit))
             .await?;
-        let loss = (!warnings.is_empty()).then(|| Loss::new(warnings.join(" ")).note());
         Ok(ToolAnswer {
             notes: loss.into_iter().collect(),
             ..Ok(output(&passages, &warnings)).into()

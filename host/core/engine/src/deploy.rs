@@ -38,8 +38,7 @@ pub const CAPABILITY: &str = "manes:agent/capability@0.1";
 
 /// The role of an agent in deployment records.
 pub const AGENT: &str = "agent";
-/// The setting of an agent or capability that comes from another kind of section: `role`, `workflow`, `mcp` or `code`.
-pub const SECTION_SETTING: &str = "manes.section";
+pub use crate::content::SECTION_SETTING;
 /// The beginning of the settings that are also environment variables. They have the references to a program's credentials.
 pub const VARIABLE_SETTINGS: &str = "manes.env.";
 /// The setting of a capability with the tools that change nothing, as a JSON array.

@@ -161,6 +161,7 @@ impl Manifest {
         let mut parsed = Self::parse(&project.manifest, &self.folder)?;
         if !project.steps_by_default {
             crate::legacy::keep_histories(&mut parsed, &project.manifest)?;
+            crate::legacy::mark_workflows(&mut parsed);
         }
         Self {
             file: self.file.clone(),

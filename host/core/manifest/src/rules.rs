@@ -6,7 +6,7 @@ use manes_engine::content::own;
 use manes_engine::providers::may_use_server;
 use manes_policy::budget::Budget;
 use manes_policy::grants::{
-    Access, Catalog, Grants, HttpGrant, Policy, Problem, ProblemKind, RESTRICT, Restriction, Rule,
+    Access, Catalog, Grants, Policy, Problem, ProblemKind, RESTRICT, Restriction, Rule,
 };
 use manes_policy::toml::quoted;
 use std::fmt;
@@ -40,9 +40,16 @@ impl RuleProblem {
             ("model", _) => section.models.iter().any(|own| own.matches(&self.name)),
             ("" | "flow", RESTRICT) if let Ok(line) = rule.parse::<Restriction>() => {
                 let server = line.tool().and_then(|tool| tool.split('/').next());
-                !section.capabilities.is_empty()
-                    || !section.http.is_empty()
-                    || server.map_or(!section.tools.is_empty(), uses)
+                let has_typed_calls = !section.capabilities.is_empty();
+                match server {
+                    Some(server) => {
+                        uses(server)
+                            || (has_typed_calls && manifest.capability.contains_key(server))
+                    }
+                    None => {
+                        has_typed_calls || !section.http.is_empty() || !section.tools.is_empty()
+                    }
+                }
             }
             ("" | "flow", _) => true,
             _ if manifest.agent.contains_key(&self.name) => self.name == agent,
@@ -71,11 +78,15 @@ impl Manifest {
     pub fn rule_problems(&self, catalog: &Catalog) -> Vec<RuleProblem> {
         let own = self.all_grants().map(|(name, mut grants)| {
             let mut routes =
-                grants.second_routes(&self.restrict, catalog, |server| self.address_of(server));
+                grants.second_routes(&self.restrict, catalog, |server| self.url_of(server));
             if let Some(agent) = self.agent.get(name) {
                 grants.restrict.clone_from(&agent.restrict);
             } else if let Some(capability) = self.capability.get(name) {
                 grants.restrict.clone_from(&capability.restrict);
+            }
+            // A record has the restrictions for all agents among those of each one.
+            if self.is_recorded {
+                grants.restrict.retain(|line| !self.restrict.contains(line));
             }
             let mut problems = grants.problems(catalog);
             routes.retain(|route| {
@@ -157,13 +168,9 @@ impl Manifest {
         Ok(problems.iter().map(ToString::to_string).collect())
     }
 
-    /// The requests that reach a server of tools.
-    fn address_of(&self, server: &str) -> Option<HttpGrant> {
-        let of_api = self.openapi.get(server).map(|api| &api.url);
-        let url = of_api.or_else(|| self.mcp.get(server)?.url.as_ref())?;
-        let url = url.split(['?', '#']).next()?.trim_end_matches('/');
-        // No grant can reach an address that it cannot name.
-        format!("* {url}/").parse().ok()
+    fn url_of(&self, server: &str) -> Option<String> {
+        let of_api = self.openapi.get(server).map(|api| api.url.clone());
+        of_api.or_else(|| self.mcp.get(server)?.url.clone())
     }
 
     /// Whether a rule says more about a server than `SERVER/*`, so that its names have to be checked.

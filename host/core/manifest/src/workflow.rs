@@ -105,7 +105,13 @@ impl WorkflowSection {
             ..AgentSection::of_program(
                 ("workflow", name),
                 WORKFLOW_COMPONENT,
-                vec![(WORKFLOW_SETTING, steps)],
+                vec![
+                    (WORKFLOW_SETTING, steps),
+                    (
+                        manes_engine::content::LOST_ANSWERS_SETTING,
+                        "true".to_owned(),
+                    ),
+                ],
             )?
         })
     }

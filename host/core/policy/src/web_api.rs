@@ -30,6 +30,15 @@ impl Route {
         }
     }
 
+    /// The segments of its path before the first one with a parameter.
+    pub(crate) fn fixed_path(&self) -> &str {
+        let path = self.path.split('?').next().unwrap_or_default();
+        match path.split_once('{') {
+            Some((before, _)) => before.rsplit_once('/').map_or("", |(whole, _)| whole),
+            None => path,
+        }
+    }
+
     /// `None` if the schema is not that of an operation.
     pub(crate) fn in_schema(schema: &Json) -> Option<Self> {
         Self::deserialize(schema.get(ROUTE_KEYWORD)?).ok()

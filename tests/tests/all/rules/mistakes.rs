@@ -278,7 +278,7 @@ fn a_function_is_limited_both_as_a_tool_and_as_a_typed_call() {
             component("echo")
         ))
     };
-    run(&desk(tool), json!([])).refuses(2, &["fixture:echo/echo#text ask"]);
-    run(&desk(typed), json!([])).refuses(2, &["echo/text ask"]);
+    run(&desk(tool), json!([])).refuses(1, &["fixture:echo/echo#text ask"]);
+    run(&desk(typed), json!([])).refuses(1, &["echo/text ask"]);
     run(&desk(&format!("{tool}, {typed}")), json!([])).ok();
 }

@@ -366,6 +366,9 @@ impl AnnouncedCall<'_> {
         }
         if let Ok(Some(answer)) = &mut result {
             reader.screen(call.effect, approval.as_ref(), answer, &mut notes);
+            if let Some(why) = reader.misread(answer) {
+                result = Err(ProviderFailure::Unknown(why));
+            }
         }
         call.notes = notes;
         if let Some(notes) = &call.notes {

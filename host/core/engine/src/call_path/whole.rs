@@ -8,9 +8,9 @@ use super::snippet::SnippetRole;
 use crate::content::partial::{self, Loss, NOT_WHOLE, PARTIAL};
 use crate::content::pictures::PICTURES;
 use crate::content::snippet::is_snippet;
-use crate::content::{own, tool_result};
-use crate::deploy::SECTION_SETTING;
+use crate::content::{PROGRAM_SETTING, SECTION_SETTING, own, tool_result};
 use crate::journal::scope::CallScope;
+use crate::provider::ComponentConfig;
 use crate::recorded::ends::MAY_HAVE_WRITTEN;
 use crate::recorded::model_call::called_tools;
 use manes_format::value::Value;
@@ -31,7 +31,9 @@ pub(super) enum Reader {
     /// Code gets what a snippet has printed.
     CodeOfSnippet,
     /// It cannot pass on the reference to a picture either.
-    Workflow,
+    Workflow {
+        misreads_lost_answers: bool,
+    },
 }
 
 /// The calls that the models of a guest have asked for, and that the guest has not made yet.
@@ -48,10 +50,15 @@ fn plain(name: &str) -> String {
 }
 
 impl ModelWishes {
-    /// Clients of MCP offer a tool without the name of its server.
-    fn place(&self, tool: &str) -> Option<usize> {
-        let names = [plain(tool), plain(tool.split_once('/')?.1)];
-        self.tools.iter().position(|wish| names.contains(wish))
+    /// A program's client of MCP offers a tool without the name of its server.
+    fn place(&self, tool: &str, settings: &ComponentConfig) -> Option<usize> {
+        let short = tool
+            .split_once('/')
+            .filter(|_| settings.contains_key(PROGRAM_SETTING));
+        let names = [Some(plain(tool)), short.map(|(_, name)| plain(name))];
+        self.tools
+            .iter()
+            .position(|wish| names.iter().flatten().any(|name| name == wish))
     }
 }
 
@@ -76,7 +83,7 @@ impl CallPath {
             CallFacts::Tool { name, .. } if !matches!(self.snippet, SnippetRole::Requesting) => {
                 let wish = self
                     .wishes
-                    .place(name)
+                    .place(name, &self.providers.guest().environment.config)
                     .map(|place| self.wishes.tools.remove(place));
                 if is_snippet(name, &self.providers.guest().environment.config) {
                     self.wishes.has_snippet = wish.is_some();
@@ -97,10 +104,12 @@ impl CallPath {
             (CallFacts::Tool { .. }, SnippetRole::Requesting) => Reader::Code,
             _ if self.is_section("role") => Reader::Any,
             (_, SnippetRole::Continuing) if !self.wishes.has_snippet => Reader::CodeOfSnippet,
-            (CallFacts::Tool { name, .. }, _) => match self.wishes.place(name) {
+            (CallFacts::Tool { name, .. }, _) => match self.wishes.place(name, settings) {
                 Some(_) => Reader::Any,
                 None if is_snippet(name, settings) => Reader::CodeOfSnippet,
-                None if self.is_section("workflow") => Reader::Workflow,
+                None if self.is_section("workflow") => Reader::Workflow {
+                    misreads_lost_answers: crate::legacy::misreads_lost_answers(settings),
+                },
                 None => Reader::Code,
             },
             _ => Reader::Any,
@@ -157,6 +166,18 @@ impl Reader {
         *answer = tool_result::error("failed", message);
     }
 
+    /// The text of a screened answer that this reader would take for the failure of a write, and so might make it again.
+    pub(super) fn misread(self, answer: &Value) -> Option<String> {
+        let (_, why) = tool_result::as_error(answer)?;
+        let misreads = matches!(
+            self,
+            Self::Workflow {
+                misreads_lost_answers: true
+            }
+        );
+        (misreads && why.starts_with(ANSWER_LOST)).then(|| why.to_owned())
+    }
+
     /// The loss that the answer itself shows.
     fn loss(self, answer: &Value, has_pictures: bool) -> Option<Loss> {
         let Value::Result(Ok(Some(output))) = answer else {
@@ -168,7 +189,7 @@ impl Reader {
                 let mut lines = output.field("text")?.as_str()?.lines();
                 lines.find(|line| PRINTED_CUT.inner(line).is_some())
             }
-            Self::Workflow if has_pictures && !has_data => {
+            Self::Workflow { .. } if has_pictures && !has_data => {
                 Some("it has a picture, which only a role or an agent can pass to its model")
             }
             _ => partial::note(answer),

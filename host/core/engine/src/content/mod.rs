@@ -22,3 +22,10 @@ pub mod time;
 pub mod tool_result;
 pub mod tool_schema;
 pub mod turn;
+
+/// The setting of an agent or capability that comes from another kind of section: `role`, `workflow`, `mcp` or `code`.
+pub const SECTION_SETTING: &str = "manes.section";
+/// The setting that tells the SDK how to call an existing program.
+pub const PROGRAM_SETTING: &str = "manes.program";
+/// The setting of a workflow whose code knows that a write with a lost answer has taken effect.
+pub const LOST_ANSWERS_SETTING: &str = "manes.lost_answers";

@@ -51,7 +51,8 @@ pub(crate) fn as_error(result: &Value) -> Option<(&str, &str)> {
 /// The reason why a tool has crashed, if that is what its error says.
 pub(crate) fn crash_in(outcome: Option<&Value>) -> Option<&str> {
     let (_, why) = as_error(outcome?)?;
-    why.contains(marks::CRASHED).then_some(why)
+    let (tool, _) = why.strip_prefix("the tool ")?.split_once(marks::CRASHED)?;
+    (!tool.contains(' ')).then_some(why)
 }
 
 /// The text of a result that a model reads.

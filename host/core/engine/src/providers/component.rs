@@ -198,7 +198,10 @@ impl ComponentCapability {
         };
         let guest = GuestContext::new(
             environment,
-            self.grants.clone(),
+            match caller.grants.edition {
+                edition if edition == self.grants.edition => self.grants.clone(),
+                edition => Arc::new(Grants::clone(&self.grants).in_edition(edition)),
+            },
             journal,
             caller.host.clone(),
         )

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The key of the setting, whose value is a JSON object.
-pub const PROGRAM_SETTING: &str = "manes.program";
+pub use manes_engine::content::PROGRAM_SETTING;
 /// The place of the store for an event with a user.
 const USER_STORE: &str = "user/store/";
 /// The place of the store that all events without a user share.

@@ -54,7 +54,7 @@ impl WebApi {
     }
 
     /// The requests with this method below a path.
-    fn below(&self, method: &str, path: &str) -> Option<HttpGrant> {
+    pub(super) fn below(&self, method: &str, path: &str) -> Option<HttpGrant> {
         let (scheme, authority, path, _) = self.parts(path)?;
         let grant = |path: &str| format!("{method} {scheme}://{authority}{path}").parse();
         grant(&path).or_else(|_| grant("/")).ok()
@@ -69,18 +69,18 @@ impl WebApi {
 
     fn covered(&self, route: &Route, line: &Restriction) -> Option<Covered> {
         let restricted = line.request()?;
-        let path = route.path.split('?').next().unwrap_or_default();
-        let open = path.split_once('{').map(|(before, _)| {
-            let whole_segments = before.rsplit_once('/');
-            whole_segments.map_or("", |(segments, _)| segments)
-        });
+        let is_open = route
+            .path
+            .split('?')
+            .next()
+            .is_some_and(|path| path.contains('{'));
         let method = route.method.as_str();
         let by = |method: &str| {
-            let sent = self.below(method, open.unwrap_or(path))?;
+            let sent = self.below(method, route.fixed_path())?;
             let part = restricted.part_of(&sent)?;
             match part == sent {
                 true => Some(Covered::All),
-                false => (open.is_some() || part.has_path_of(&sent)).then_some(Covered::Some),
+                false => (is_open || part.has_path_of(&sent)).then_some(Covered::Some),
             }
         };
         let named = self.overrides.iter().map(String::as_str);

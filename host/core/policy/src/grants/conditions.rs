@@ -164,7 +164,11 @@ impl Conditions {
     /// Whether a decision depends on the user, or on the source of an argument. People who approve a call see its sources.
     #[must_use]
     pub fn need_evidence(&self) -> bool {
-        self.need_sources() || self.all.iter().any(Condition::names_user)
+        self.need_sources() || self.names_user()
+    }
+
+    pub(super) fn names_user(&self) -> bool {
+        self.all.iter().any(Condition::names_user)
     }
 
     /// Whether the conditions have `from` or `ask`.

@@ -4,6 +4,12 @@
 
 use super::{address, matches_text};
 
+/// Common endings of files that are no top-level domains.
+const FILE_ENDINGS: [&str; 14] = [
+    "css", "csv", "gz", "html", "js", "json", "jsx", "log", "pdf", "ts", "tsx", "txt", "yaml",
+    "yml",
+];
+
 /// The characters that a `*` covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cover {
@@ -108,7 +114,7 @@ impl Star<'_> {
         let is_alone = self.is_in_only_word();
         let mailbox = before
             .split_once('@')
-            .filter(|(name, _)| !name.contains('/'));
+            .filter(|(name, host)| !name.contains('/') && (!name.is_empty() || host.contains('.')));
         let word = format!("{before}*{after}");
         let marks = if let Some((_, start)) = before.split_once("://") {
             let path = match is_alone {
@@ -141,7 +147,6 @@ impl Star<'_> {
             return Some(vec![Piece::Star(path)]);
         }
         let end = self.after.split(['/', ':', '"', '\'', '>']).next()?;
-        let is_numeric = |part: &str| part.chars().all(|c| c.is_ascii_digit() || ".*".contains(c));
         let is_last = end.is_empty() && !self.after.starts_with(['/', ':']);
         let cover = if start.ends_with(':') {
             Cover::Digits("")
@@ -149,7 +154,10 @@ impl Star<'_> {
             Cover::Text("-_.:")
         } else if is_numeric(start) && is_numeric(end) {
             Cover::Digits(".")
-        } else if end.starts_with('.') {
+        } else if end
+            .strip_prefix('.')
+            .is_some_and(|domain| start.is_empty() || domain.contains('.'))
+        {
             Cover::Text("-_.")
         } else if is_last && !start.ends_with('.') {
             // `https://example.com*` means the pages of that host.
@@ -162,6 +170,10 @@ impl Star<'_> {
     }
 }
 
+fn is_numeric(host: &str) -> bool {
+    host.chars().all(|c| c.is_ascii_digit() || ".*".contains(c))
+}
+
 const fn optional(path: Cover) -> [Piece; 3] {
     [Piece::OptionalPath, Piece::Exactly('/'), Piece::Star(path)]
 }
@@ -169,6 +181,9 @@ const fn optional(path: Cover) -> [Piece; 3] {
 /// Whether a word without a scheme is an address, as `*.example.com`, `example.com/*` and `example.com*` are, and `*.md` is not.
 fn begins_with_domain(word: &str, is_alone: bool) -> bool {
     let host = word.split(['/', ':']).next().unwrap_or(word);
+    if host.starts_with(|c: char| c.is_ascii_digit()) && host.contains('.') && is_numeric(host) {
+        return true;
+    }
     let is_label = |label: &str| {
         let is_plain = |c: char| c.is_alphanumeric() || "-_*".contains(c);
         !label.is_empty() && label.chars().all(is_plain)
@@ -179,6 +194,7 @@ fn begins_with_domain(word: &str, is_alone: bool) -> bool {
     let letters = ending.trim_end_matches('*');
     let is_domain = host.split('.').all(is_label)
         && letters.len() > 1
+        && !FILE_ENDINGS.contains(&letters)
         && letters.chars().all(char::is_alphabetic);
     let is_open_ended = is_alone && letters != ending && !name.contains('*');
     is_domain && (host != word || name.contains("*.") || is_open_ended)
@@ -252,6 +268,10 @@ mod tests {
             ("*.md", "./.github/a.b.md"),
             ("/data/*", "/data/2024 report/logo@2x.png"),
             ("+49*", "+49 30 1234-5"),
+            ("10.0.*", "10.0.3.4"),
+            ("@team-*", "@team-sales"),
+            ("*.test.js", "src/a.test.js"),
+            ("app.log*", "app.log.1"),
         ] {
             assert!(matches(pattern, text), "{pattern}: {text}");
         }
@@ -310,6 +330,10 @@ mod tests {
             ("npm test*", "npm test `git push`"),
             ("npm test*", "npm test > .git/config"),
             ("ls*", "ls;reboot"),
+            ("https://acme*.com/*", "https://acme.evil.com/x"),
+            ("*@acme*.com", "a@acme.evil.com"),
+            ("10.0.*", "10.0.evil.org"),
+            ("ping 192.168.*", "ping 192.168.1.1 evil.org"),
             ("cd * && ls", "cd a && git push && ls"),
             ("SELECT *", "SELECT 1; DELETE FROM orders"),
         ] {

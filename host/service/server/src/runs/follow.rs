@@ -240,12 +240,18 @@ impl Run {
             content: self.retried_as.take().filter(|_| !self.cancels),
             receipt: self.receipt,
         };
+        let (host, begun_ns) = (self.state.host.clone(), self.state.host.now_ns());
         let mut end = pin!(self.read_to_end());
         tokio::select! {
             biased;
             () = client_left() => drop(unanswered),
             end = &mut end => {
-                unanswered.content = None;
+                // A failure after the status has left breaks the connection, and the client's retry must join this flow.
+                let waited = std::time::Duration::from_nanos(host.now_ns().saturating_sub(begun_ns));
+                let has_failed = matches!(&end, Err(_) | Ok(Some(RunEnd { error: Some(_), .. })));
+                if !has_failed || host.manifest().keep_alive.is_none_or(|after| waited < after) {
+                    unanswered.content = None;
+                }
                 return end;
             }
         }

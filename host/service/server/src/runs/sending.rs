@@ -71,11 +71,7 @@ impl Sending {
             instructions,
             echo,
         } = self;
-        let is_whole = match header(headers, "Manes-History")?.as_deref() {
-            None => false,
-            Some("whole") => true,
-            Some(_) => return Err(malformed("the header Manes-History can only be `whole`")),
-        };
+        let is_whole = has_whole_history(headers)?;
         if is_whole {
             // In a whole conversation, the number of a message serves as its id.
             chat.id = Some(format!("message-{}", chat.number()));
@@ -152,6 +148,14 @@ impl Sending {
         }
         let (submitted, content) = retries::record_once(&state, event, headers, has_id).await?;
         Ok(Run::new(state, client, submitted, None).retried_as(content))
+    }
+}
+
+fn has_whole_history(headers: &HeaderMap) -> Result<bool, RouteError> {
+    match header(headers, "Manes-History")?.as_deref() {
+        None => Ok(false),
+        Some("whole") => Ok(true),
+        Some(_) => Err(malformed("the header Manes-History can only be `whole`")),
     }
 }
 

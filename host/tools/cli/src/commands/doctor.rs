@@ -1,5 +1,7 @@
 //! `manes doctor`: checks this machine and its setup, and shows how to fix problems.
 
+mod upgrade;
+
 use crate::args::Global;
 use crate::client::{Changing, HostClient};
 use crate::cluster::shared;
@@ -25,7 +27,7 @@ const CAPABILITIES: &str = "capabilities";
 const NATS: &str = "nats";
 const WITNESS: &str = "witness";
 /// The checks whose open findings are warnings.
-const WARNING: [&str; 5] = [RULES, MODELS, CAPABILITIES, NATS, WITNESS];
+const WARNING: [&str; 6] = [RULES, MODELS, CAPABILITIES, NATS, WITNESS, upgrade::BEFORE];
 
 /// Result of one check.
 struct DoctorCheck {
@@ -90,7 +92,8 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         .chain(Box::pin(models(global)).await)
         .chain(capabilities(global).unwrap_or_default())
         .chain(Box::pin(nats(global)).await)
-        .chain(rules(global).await);
+        .chain(rules(global).await)
+        .chain(upgrade::checks(global));
     let findings: Vec<DoctorCheck> = findings.collect();
     let style = render::Style::stdout();
     for finding in findings.iter().filter(|_| !global.json) {

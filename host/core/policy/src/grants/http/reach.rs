@@ -69,19 +69,6 @@ impl HttpGrant {
         Some(part)
     }
 
-    /// The requests of this grant to a server, if they can write, and can reach each of its paths.
-    pub(in crate::grants) fn writes_to_all_of(&self, server: &Self) -> Option<Self> {
-        let only_reads = matches!(self.method.as_deref(), Some("GET" | "HEAD" | "OPTIONS"));
-        let has_port = |one: &Self| one.port.or(one.usual_port()).unwrap_or(443);
-        let reaches = self.hosts.includes(&server.hosts)
-            && has_port(self) == has_port(server)
-            && may_be_under(&server.path, &self.path);
-        (reaches && !only_reads).then(|| Self {
-            method: self.method.clone(),
-            ..server.clone()
-        })
-    }
-
     /// Whether a restriction covers an address of this grant, with any method.
     pub(in crate::grants) fn is_near(&self, restriction: &Self) -> bool {
         let any = Self {
@@ -91,8 +78,24 @@ impl HttpGrant {
         restriction.part_of(&any).is_some()
     }
 
+    /// Whether a `POST` under a grant can name the method of this restriction in its place.
+    pub(in crate::grants) fn may_be_named_by(&self, grant: &Self) -> bool {
+        matches!(self.method.as_deref(), Some("PUT" | "PATCH" | "DELETE"))
+            && grant.method.as_deref() == Some("POST")
+            && grant.is_near(self)
+    }
+
     pub(in crate::grants) fn has_path_of(&self, other: &Self) -> bool {
         self.path == other.path
+    }
+
+    /// Whether a server may take requests under this grant for each of the others.
+    pub(in crate::grants) fn reaches_all_of(&self, others: &Self) -> bool {
+        let port = |one: &Self| one.port.or(one.usual_port()).unwrap_or(443);
+        (self.method.is_none() || self.method == others.method)
+            && (self.hosts.includes(&others.hosts) || (self.is_loopback() && others.is_loopback()))
+            && port(self) == port(others)
+            && may_be_under(&others.path, &self.path)
     }
 
     /// The address in a form that all spellings of a restriction share. Stored hashes depend on it.

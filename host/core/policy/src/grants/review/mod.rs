@@ -6,10 +6,12 @@
 //! | `names` | Do the tools and arguments in the rules exist? |
 //! | `wildcards` | Does an allowed value mean what it seems to? |
 //! | `routes` | Can the agent make a limited call in another way? |
+//! | `changes` | Which lines have another meaning than in the last release? |
 //! | `access` | What runs freely, what asks whom, and what is denied? |
 //! | `widening` | What does a new version allow that the old one did not? |
 
 mod access;
+mod changes;
 mod names;
 mod routes;
 mod void;

@@ -2,12 +2,14 @@
 
 use super::{Line, Problem, ProblemKind, names};
 use crate::function::unversioned;
+use crate::grants::apis::WebApi;
 use crate::grants::http::HttpGrant;
 use crate::grants::outline::Catalog;
 use crate::grants::restriction::{RESTRICT, Restriction};
 use crate::grants::set::Grants;
 use crate::grants::target::Target;
 use crate::toml::quoted;
+use crate::web_api::Route;
 
 /// The keyword in the schema of a typed function that names its capability.
 pub const PROVIDER: &str = "provider";
@@ -20,14 +22,14 @@ struct Limit<'a> {
 }
 
 impl Grants {
-    /// The limits that a second grant avoids. `shared` has the restrictions for all agents, and `address_of` returns the requests
-    /// that reach a server of tools.
+    /// The limits that a second grant avoids. `shared` has the restrictions for all agents, and `url_of` returns the address
+    /// of a server of tools.
     #[must_use]
     pub fn second_routes(
         &self,
         shared: &[Restriction],
         catalog: &Catalog,
-        address_of: impl Fn(&str) -> Option<HttpGrant>,
+        url_of: impl Fn(&str) -> Option<String>,
     ) -> Vec<Problem> {
         if self.http.is_empty() && self.capabilities.is_empty() {
             return Vec::new();
@@ -60,13 +62,13 @@ impl Grants {
         };
         let problem = |limit: &Limit<'_>| {
             let server = names::place(limit.target)?.0;
-            let requests = address_of(server).into_iter().flat_map(|server| {
-                let whole = self
-                    .http
-                    .iter()
-                    .filter_map(move |own| own.writes_to_all_of(&server));
-                whole.map(Target::Request)
-            });
+            let sent = url_of(server).map(|url| requests_of(limit.target, url, catalog));
+            let granted = |sent: &HttpGrant| self.http.iter().any(|own| own.reaches_all_of(sent));
+            let requests = sent
+                .into_iter()
+                .flatten()
+                .filter(granted)
+                .map(Target::Request);
             let (calls, grant) = (twins(limit.target, catalog).into_iter().chain(requests))
                 .find_map(|calls| Some((calls.clone(), open(&calls)?)))?;
             Some(Problem {
@@ -91,6 +93,19 @@ impl Line {
     fn is_plain(&self) -> bool {
         self.conditions.is_empty() && self.once.is_none()
     }
+}
+
+/// The requests with which the host calls the tools of a target.
+fn requests_of(target: &Target, url: String, catalog: &Catalog) -> Vec<HttpGrant> {
+    let server = WebApi::new(url, Default::default());
+    let schemas = names::schemas(target, catalog).into_iter().flatten();
+    let sent = |schema| match Route::in_schema(schema) {
+        Some(route) => server.below(&route.method, route.fixed_path()),
+        // All tools of an MCP server have one address.
+        None if !schema.is_null() => server.below("POST", ""),
+        None => None,
+    };
+    schemas.filter_map(sent).collect()
 }
 
 /// A function of a capability can also be its tool. Returns the other form of each one that a target covers.

@@ -248,7 +248,15 @@ fn idle(
         .iter()
         .filter(|line| target.part_of(&line.target).is_some())
         .collect();
-    if granted.is_empty() && !reaches_api {
+    // A request with a granted method can name the restricted one.
+    let by_override = |line: &Line| match (target, &line.target) {
+        (Target::Request(own), Target::Request(grant)) => own.may_be_named_by(grant),
+        _ => false,
+    };
+    if granted.is_empty()
+        && !reaches_api
+        && !(restriction.is_total() && lines.iter().any(by_override))
+    {
         // The name of a tool is checked against its server, but nothing else would reveal a slip in an address.
         if let Some(tool) = restriction.tool().filter(|_| restriction.is_total()) {
             // A program's own tools need no grant.

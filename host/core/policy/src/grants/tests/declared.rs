@@ -1,7 +1,7 @@
 //! Decisions with what the schemas of tools declare.
 
 use crate::classifier::{CallFacts, Classification, Effect};
-use crate::grants::{Catalog, Decision, Evidence, Functions, Grants, ProblemKind};
+use crate::grants::{Catalog, Decision, Evidence, Functions, Grants};
 use serde_json::{Value as Json, json};
 
 fn catalog() -> Catalog {

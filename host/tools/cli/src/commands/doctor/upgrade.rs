@@ -1,0 +1,185 @@
+//! Finds what the next start changes for a project that has not yet run on this version. Each release replaces these checks by its own.
+
+use super::DoctorCheck;
+use crate::args::Global;
+use crate::{context, paths};
+use manes_engine::deploy::AGENT;
+use manes_policy::grants::Edition;
+use manes_runtime::manifest::Manifest;
+use manes_runtime::query;
+use std::collections::BTreeSet;
+
+/// The check of a project whose ledger comes from an earlier version.
+pub(super) const BEFORE: &str = "upgrade";
+/// The check of a project without a ledger, which may be new or a checkout of an old one.
+const UNKNOWN: &str = "since 0.6";
+
+/// What changes, and the upgrade step.
+type Change = (String, String);
+
+pub(super) fn checks(global: &Global) -> Vec<DoctorCheck> {
+    // Other checks report a manifest or a ledger that cannot be read.
+    let Ok(manifest) = context::unreviewed_manifest(global) else {
+        return Vec::new();
+    };
+    let reader = context::open_reader(&paths::ledger(global)).ok();
+    let deployed = reader.and_then(|reader| query::deployments(&reader).ok());
+    let agents = deployed.iter().flat_map(|all| all.values());
+    let last = agents
+        .filter(|(_, body)| body.role == AGENT)
+        .max_by_key(|(position, _)| position);
+    let (what, changes) = match last.map(|(_, body)| body.grants.edition) {
+        Some(Edition::Current) => return Vec::new(),
+        Some(Edition::Before0_7) => (
+            BEFORE,
+            [of_lines(&manifest), of_features(&manifest)].concat(),
+        ),
+        None => (UNKNOWN, of_lines(&manifest)),
+    };
+    let check = |(found, step)| DoctorCheck::open(what, found, step);
+    changes.into_iter().map(check).collect()
+}
+
+fn of_lines(manifest: &Manifest) -> Vec<Change> {
+    let names = manifest.agent.keys().chain(manifest.capability.keys());
+    let grants = names.filter_map(|name| manifest.grants(name));
+    let changes = BTreeSet::from_iter(grants.flat_map(|grants| grants.changed_lines()));
+    changes.into_iter().collect()
+}
+
+/// The names of the sections that a change concerns.
+fn those<'a, T: 'a>(
+    sections: impl IntoIterator<Item = (&'a String, &'a T)>,
+    is_concerned: impl Fn(&T) -> bool,
+) -> Vec<&'a str> {
+    let concerned = sections
+        .into_iter()
+        .filter(|(_, section)| is_concerned(section));
+    concerned.map(|(name, _)| name.as_str()).collect()
+}
+
+fn of_features(manifest: &Manifest) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for (names, change, step) in [of_calls(manifest), of_services(manifest)].concat() {
+        if !names.is_empty() {
+            changes.push((format!("{}: {change}", names.join(", ")), step.to_owned()));
+        }
+    }
+    changes.push((
+        "some routes and commands now refuse what they used to guess, such as a requeue after a write".to_owned(),
+        "check your clients and scripts against the list of breaks in the changelog".to_owned(),
+    ));
+    changes
+}
+
+/// The sections that a change concerns, the change, and the upgrade step.
+type Feature<'a> = (Vec<&'a str>, &'static str, &'static str);
+
+fn of_calls(manifest: &Manifest) -> Vec<Feature<'_>> {
+    let code = || (manifest.agent.iter()).filter(|(name, _)| !manifest.role.contains_key(*name));
+    let written_in = |endings: &[&str]| {
+        those(code(), |agent| {
+            let ending = agent.source.as_ref().and_then(|source| source.extension());
+            agent.function.is_none()
+                && ending.is_some_and(|ending| endings.iter().any(|own| ending == *own))
+        })
+    };
+    vec![
+        (
+            those(code(), |agent| !agent.tools.is_empty()),
+            "a tool's answer that was cut, or that is the first page of a list, is now an error",
+            "ask the tool for less, or let a role call it",
+        ),
+        (
+            those(&manifest.agent, |agent| {
+                !manifest.agent_grants(agent).apis.is_empty()
+            }),
+            "restrictions on requests now judge the tools of web APIs too",
+            "check `manes grants show`, and narrow a restriction that is not meant for them",
+        ),
+        (
+            those(&manifest.capability, |own| {
+                let grants = manifest.capability_grants(own);
+                grants.restrict.len() > own.restrict.len() || !grants.flows.is_empty()
+            }),
+            "shared restrictions on requests now cover this capability",
+            "move a restriction that is meant only for agents into their sections",
+        ),
+        (
+            those(code(), |agent| {
+                manifest.agent_grants(agent).may_await_bodies()
+            }),
+            "a request whose body a rule needs is now held, and denied if it exceeds `call_kib`",
+            "narrow the rule's path, or raise `call_kib`",
+        ),
+        (
+            those(&manifest.capability, |own| {
+                !own.directories.is_empty() || !own.http.is_empty()
+            }),
+            "an attempt now fails if this component's state cannot be restored after an approval or a crash",
+            "answer the waiting questions before the upgrade",
+        ),
+        (
+            written_in(&["py"]),
+            "after its next build, a handler that calls `emit` and returns nothing rejects its event",
+            "write `return emit(…)`, or `return []`",
+        ),
+        (
+            written_in(&["js", "mjs", "ts"]),
+            "after its next build, a time zone or a 64-bit integer that JavaScript would round throws an error",
+            "add the offset yourself, and declare such numbers as strings",
+        ),
+    ]
+}
+
+fn of_services(manifest: &Manifest) -> Vec<Feature<'_>> {
+    let unwritten = ["retry_for", "keep_alive"].into_iter();
+    let is_written = |key: &str| {
+        manifest
+            .text()
+            .lines()
+            .any(|line| line.trim_start().starts_with(key))
+    };
+    vec![
+        (
+            unwritten.filter(|key| !is_written(key)).collect(),
+            "an event now waits out an outage for an hour, and a slow answer gets white space after 30 seconds",
+            "write \"off\" to keep the earlier behaviour",
+        ),
+        (
+            those(&manifest.model, |model| model.uses.starts_with("ollama")),
+            "Ollama now refuses a conversation that exceeds its context, instead of cutting it",
+            "raise `num_ctx` in `extra_body`",
+        ),
+        (
+            those(&manifest.model, |model| {
+                let is_cloud = ["bedrock", "vertex"]
+                    .iter()
+                    .any(|cloud| model.uses.starts_with(cloud));
+                is_cloud && model.url.is_none() && model.region.is_none()
+            }),
+            "the variables of the cloud now count in the same way for every section, and must agree",
+            "write `region` into the section",
+        ),
+        (
+            Vec::from_iter(manifest.agent_without_model()),
+            "`manes up --listen` and budgets in dollars now need a section for its model",
+            "add [model.default]",
+        ),
+        (
+            Vec::from_iter(manifest.memory.model.as_deref()),
+            "a search of the memory now fails while this model does not answer",
+            "handle the error, or remove `model` from [memory]",
+        ),
+        (
+            those(&manifest.sign_in, |issuer| issuer.claims.is_empty()),
+            "the anonymous users of Supabase and Firebase can no longer sign in",
+            "admit them in `claims` if you want them",
+        ),
+        (
+            those(&manifest.workspace, |_| true),
+            "an export now writes changed git settings and hooks as NAME.from-workspace",
+            "read such a file, and rename it",
+        ),
+    ]
+}
