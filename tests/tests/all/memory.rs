@@ -382,7 +382,7 @@ fn a_conflict_does_not_use_up_an_attempt() {
     for tool in ["x/work", "x/rate"] {
         // The question holds the first attempt while the entry changes.
         let desk = Desk::new(&format!(
-            "[agent.a]\ncomponent = {agent:?}\nsubscribe = [\"a.do\"]\npublish = [\"memory.used\"]\n\
+            "retry_for = 'off'\n[agent.a]\ncomponent = {agent:?}\nsubscribe = [\"a.do\"]\npublish = [\"memory.used\"]\n\
              attempts = 2\nmemory = {ALL}\ntools = [\"{tool} ask\"]\n[capability.x]\ncomponent = {tools:?}\n"
         ));
         let _up = desk.up();

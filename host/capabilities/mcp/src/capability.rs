@@ -130,6 +130,7 @@ impl ToolSource for McpTools {
                 }
             }
             Err(CallError::Unanswered(why)) => Err(ToolError::Unanswered(why)),
+            Err(CallError::Changed(why)) => Err(ToolError::Lacking(why)),
             Err(error) => Err(ToolError::Unavailable(explained(error.into_text()))),
         };
         ToolAnswer {
@@ -199,9 +200,9 @@ impl McpTools {
             )));
         }
         if self.accepted.get(tool) != current.get(tool) {
-            return Err(CallError::Refused(format!(
+            return Err(CallError::Changed(format!(
                 "the MCP server {server} has changed the tool {tool} since the operator accepted it; \
-                 `manes tools` shows the difference"
+                 `manes tools` shows the difference, and `manes tools --accept {server}` accepts it"
             )));
         }
         let called = loop {

@@ -244,6 +244,8 @@ impl Connection {
 pub(crate) enum CallError {
     /// The call was not sent, or the server refused it.
     Refused(String),
+    /// The call was not sent, because the server has changed or removed the accepted tool.
+    Changed(String),
     /// The server has reported a failure of its own, perhaps after the tool had acted.
     Failed(String),
     /// The server refused the credential. A new connection may have a newer one.
@@ -257,6 +259,7 @@ pub(crate) enum CallError {
 impl CallError {
     pub(crate) fn into_text(self) -> String {
         let (Self::Refused(why)
+        | Self::Changed(why)
         | Self::Failed(why)
         | Self::Unauthorized(why)
         | Self::Unanswered(why)
@@ -266,6 +269,7 @@ impl CallError {
 
     fn with_text(mut self, change: impl FnOnce(&str) -> String) -> Self {
         let (Self::Refused(why)
+        | Self::Changed(why)
         | Self::Failed(why)
         | Self::Unauthorized(why)
         | Self::Unanswered(why)

@@ -79,6 +79,7 @@ impl Manifest {
         let own = self.all_grants().map(|(name, mut grants)| {
             let mut routes =
                 grants.second_routes(&self.restrict, catalog, |server| self.url_of(server));
+            routes.extend(grants.misspelt_fields(catalog));
             if let Some(agent) = self.agent.get(name) {
                 grants.restrict.clone_from(&agent.restrict);
             } else if let Some(capability) = self.capability.get(name) {

@@ -11,6 +11,7 @@
 mod absence;
 mod connection;
 mod dashboard;
+mod departure;
 mod describe;
 mod door;
 mod error;

@@ -1,6 +1,7 @@
 //! Requests that one host passes on to another, over a single connection in HTTP/2.
 
 use crate::connection::{HEAD_BYTES_MAX, failed};
+use crate::departure::HAS_LEFT;
 use crate::handlers::served::{self, TokenFollowsRedirects};
 use crate::handlers::webhooks;
 use crate::principal::{PassedClient, Principal};
@@ -84,18 +85,6 @@ pub async fn serve<F: Future<Output = Response> + Send + 'static>(
     }
     connection.as_mut().graceful_shutdown();
     let _ended = connection.await;
-}
-
-tokio::task_local! {
-    static HAS_LEFT: CancellationToken;
-}
-
-/// Resolves when the client of this request disconnects before its response, which is earlier than the end of the work.
-pub(crate) async fn client_left() {
-    match HAS_LEFT.try_with(CancellationToken::clone) {
-        Ok(has_left) => has_left.cancelled().await,
-        Err(_) => std::future::pending().await,
-    }
 }
 
 /// Begins the work at once, because hyper drops the result when the client disconnects, also before its first poll.

@@ -39,7 +39,7 @@ async fn a_granted_name_that_resolves_to_a_private_address_is_not_dialled() -> R
     let server = TestServer::start().await?;
     for name in names {
         let host = TestHost::script()
-            .http(&format!("GET {name}:{}/", server.port()))
+            .http(&format!("GET http://{name}:{}/", server.port()))
             .start_memory()
             .await?;
         let results = host

@@ -188,6 +188,5 @@ fn a_fallback_without_the_guardrail_is_refused() {
         ],
     );
     let misspelt = other.replace("model.other", "model.default");
-    let log = ask(&clerk(&[&misspelt]), "Hi").ok().stderr;
-    assert!(log.contains("did you mean guardrailConfig?"), "{log}");
+    ask(&clerk(&[&misspelt]), "Hi").refuses(2, &["did you mean guardrailConfig?"]);
 }

@@ -125,12 +125,15 @@ fn rules_and_budgets_name_existing_tools_and_arguments() {
     refused(
         budget,
         "2 calls of bank/pays per flow",
-        &["no tool pays", "did you mean pay?"],
+        &["names pays, which bank does not offer", "did you mean pay?"],
     );
     refused(
         "amount <=",
         "amounts? <=",
-        &["no argument amounts", "did you mean amount?"],
+        &[
+            "the argument amounts, which does not exist",
+            "did you mean amount?",
+        ],
     );
 }
 

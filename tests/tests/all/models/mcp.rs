@@ -143,7 +143,7 @@ fn a_changed_tool_is_refused_until_the_operator_accepts_it() {
     );
     assert_ne!(text, changed);
     desk.write_manifest(&changed);
-    assert!(outcomes(&desk).contains("has changed the tool read_note"));
+    ask(&desk, "x").refuses(3, &["has changed the tool read_note"]);
     let tools = Cmd::manes(&desk).arg("tools").env("KEY", "x").ok().stdout;
     assert!(
         tools.contains("notes/read_note  changed since it was accepted"),

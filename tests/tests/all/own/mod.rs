@@ -234,7 +234,7 @@ fn a_restriction_holds_for_a_function_and_grants_nothing() {
     desk.write_manifest(&format!(
         "{section}outside.names = ['outside.js']\nrestrict = ['own/refund ask']"
     ));
-    assert!(answer(&desk, "refund", 6).contains("not granted"));
+    send(&desk, "run", "refund", 6).refuses(2, &["a restriction grants nothing"]);
 }
 
 #[test]

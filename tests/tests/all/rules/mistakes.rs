@@ -267,6 +267,13 @@ fn another_route_to_the_same_service_lets_no_call_pass() {
             );
         }
     }
+    let line = format!("POST {url} ask if body.amout? > 50");
+    let desk = Desk::new(&format!(
+        "restrict = ['{line}']\n[workflow.w]\nsteps = [{{ do = 'shop/refund' }}]\n\
+         [openapi.shop]\nspec = 'shop.json'\nurl = 'http://{address}/v1'"
+    ));
+    std::fs::write(desk.folder().join("shop.json"), spec.to_string()).unwrap();
+    crate::users::manes(&desk, "run w {}").refuses(1, &["did you mean amount?"]);
 }
 
 #[test]

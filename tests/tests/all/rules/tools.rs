@@ -139,6 +139,53 @@ fn every_command_refuses_a_void_rule() {
 }
 
 #[test]
+fn an_event_waits_while_a_server_lacks_its_tool_and_then_writes_once() {
+    let is_gone = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(false));
+    let set_gone = |value| is_gone.store(value, std::sync::atomic::Ordering::SeqCst);
+    let is_missing = is_gone.clone();
+    let shop = Mock::new(move |request| {
+        let name = match is_missing.load(std::sync::atomic::Ordering::SeqCst) {
+            true => "other",
+            false => "refund",
+        };
+        let tools =
+            json!([{ "name": name, "description": "d", "inputSchema": { "type": "object" } }]);
+        mcp(request, &tools, &|_| json!({ "content": [] }).to_string())
+    });
+    let model = Mock::calling("shop__refund", r#"{"order": "A"}"#);
+    let rules = "tools = ['shop/refund']\nrestrict = ['shop/refund once per order']";
+    let desk = Desk::new(&format!(
+        "[role.a]\nprompt = 'Help.'\n{rules}\n{}{}",
+        shop.server("shop"),
+        model.section("")
+    ));
+    manes(&desk, "tools").ok();
+    manes(&desk, "tools --accept shop").ok();
+    set_gone(true);
+    let up = desk.up();
+    let flow = manes(&desk, "emit a Refund").json()["flow"].clone();
+    let flow = || manes(&desk, "flow").arg(flow.as_str().unwrap()).json();
+    crate::cli::cmd::until("the first failure", || {
+        up.errors().contains("has changed the tool").then_some(())
+    });
+    up.terminate();
+    assert_eq!(flow()["status"], "open");
+    set_gone(false);
+    let _up = desk.up();
+    let ended = crate::cli::cmd::until("the end", || {
+        Some(flow()).filter(|flow| flow["status"] != "open")
+    });
+    assert_eq!(
+        (&ended["status"], shop.calls().len()),
+        (&json!("done"), 1),
+        "{ended}"
+    );
+    manes(&desk, "replay")
+        .arg(ended["flow"].as_str().unwrap())
+        .ok();
+}
+
+#[test]
 fn the_checks_cannot_be_switched_off() {
     let (desk, _shop, _model) = shop("tools = ['shop/*']");
     edit(&desk, "[role.a]", "strict_rules = true\n[role.a]");

@@ -219,7 +219,7 @@ fn a_running_host_takes_a_few_of_thousands_of_operations() {
         caller(),
         Mock::new(|request| Reply::json(200, &request.line)),
     );
-    let desk = desk(&model, &shop, "\"shop/get_n199*\"", "");
+    let desk = desk(&model, &shop, "\"shop/get_*\"", "");
     let paths =
         serde_json::Map::from_iter((0..2000).map(|n| (format!("/n{n}"), json!({ "get": {} }))));
     let _up = desk.up();
@@ -228,6 +228,8 @@ fn a_running_host_takes_a_few_of_thousands_of_operations() {
         json!({ "openapi": "3.1.0", "paths": paths }).to_string(),
     )
     .unwrap();
+    let manifest = fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&manifest.replace("shop/get_*", "shop/get_n199*"));
     manes(&desk, "apply").ok();
     assert_eq!(
         call(&desk, "shop/get_n1999", &json!({})),

@@ -182,7 +182,7 @@ fn counters_and_sets_have_the_same_result_in_any_order() {
 #[test]
 fn a_role_gets_the_last_turns_of_its_thread_as_messages() {
     let model = Mock::new(|_| Reply::say("ok"));
-    let desk = clerk(&["history_kib = 1", &model.section("")]);
+    let desk = clerk(&["history_kib = 1\nhistory_steps = false", &model.section("")]);
     let up = desk.up();
     for number in 0..7 {
         manes(&desk, &format!("run clerk q{number} --user ada --thread t")).ok();

@@ -107,9 +107,9 @@ impl Service {
                         of_bedrock(configured.map_or(region, String::as_str), &of_sdk)
                         && other != address
                     {
-                        return Err(format!(
+                        return Err(garbled.get().cloned().unwrap_or_else(|| format!(
                             "an API key goes to {address}, but your settings for AWS name another endpoint; add url = {other:?} or url = {address:?}"
-                        ));
+                        )));
                     }
                     address
                 }

@@ -375,9 +375,10 @@ impl AnnouncedCall<'_> {
             attempt.kept.add(notes);
         }
         let has_failed = matches!(result, Ok(Some(Value::Result(Err(_)))));
+        let is_lacking = matches!(result, Err(ProviderFailure::Ended(AbortReason::Lacking(_))));
         if has_failed && attempt.effects.of(call.agent_call()) > effects {
             call.notes = Some(json!({ HAS_WRITTEN: true }));
-        } else if (has_failed || is_refused_request(&facts, &result))
+        } else if (has_failed || is_lacking || is_refused_request(&facts, &result))
             && call.earlier.is_none()
             && call
                 .notes

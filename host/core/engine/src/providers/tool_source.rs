@@ -96,6 +96,8 @@ pub enum ToolError {
     Failed(String),
     /// The call has not reached the tool.
     Unavailable(String),
+    /// The server no longer offers the accepted tool, so the event waits.
+    Lacking(String),
     /// No call can work until an operator acts, so the attempt fails.
     Broken(String),
     /// The call was sent, and may have taken effect.
@@ -210,8 +212,16 @@ impl<S: ToolSource> SourceInstance<S> {
             Err(ToolError::Broken(why)) => Err(ProviderFailure::Trap(why)),
             Err(ToolError::Unanswered(why)) if is_write => Err(ProviderFailure::Unknown(why)),
             // The error of a repeated write says nothing about the first one.
-            Err(ToolError::Unavailable(why)) if is_write && is_repeated => {
+            Err(ToolError::Unavailable(why) | ToolError::Lacking(why))
+                if is_write && is_repeated =>
+            {
                 Err(ProviderFailure::Unknown(why))
+            }
+            Err(ToolError::Lacking(why)) => {
+                notes.insert(NOT_MADE.to_owned(), true.into());
+                Err(ProviderFailure::Ended(crate::abort::AbortReason::Lacking(
+                    why,
+                )))
             }
             Err(ToolError::NoCredential(lack)) if is_write && is_repeated => {
                 Err(ProviderFailure::Unknown(lack.to_string()))

@@ -52,7 +52,10 @@ pub fn status_in(ended: &str) -> EndStatus {
 
 /// True if a call that ended with this status was stopped before it was made.
 pub(super) const fn was_not_made(status: EndStatus) -> bool {
-    matches!(status, EndStatus::Denied | EndStatus::Interrupted)
+    matches!(
+        status,
+        EndStatus::Denied | EndStatus::Interrupted | EndStatus::Retry
+    )
 }
 
 /// True if the notes of a call say that its error does not prove that nothing was written.

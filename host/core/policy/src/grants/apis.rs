@@ -176,6 +176,26 @@ impl Grants {
         api.request(route, arguments)
     }
 
+    /// The schemas of the operations whose requests a restriction covers.
+    pub(super) fn covered_schemas<'a>(
+        &self,
+        line: &Restriction,
+        catalog: &'a Catalog,
+    ) -> Vec<&'a Json> {
+        let mut found = Vec::new();
+        for (server, api) in &self.apis {
+            let is_covered = |schema: &&Json| {
+                Route::in_schema(schema).is_some_and(|route| api.covered(&route, line).is_some())
+            };
+            let schemas = catalog
+                .get(server)
+                .into_iter()
+                .flat_map(|tools| tools.values());
+            found.extend(schemas.filter(is_covered));
+        }
+        found
+    }
+
     /// True if a restriction covers every request of a tool.
     pub(super) fn covers_all_requests(&self, line: &Restriction, tool: &str) -> bool {
         self.route_of(tool)

@@ -529,7 +529,7 @@ impl Condition {
                         "; the event has no user, and the word needs quotes, as in 'user'".to_owned()
                     }
                     _ if all.any(is_too_wide) => {
-                        "; a `*` covers no character that could name another host, or add a command or a recipient".to_owned()
+                        "; a `*` covers no character that could name another host, or add a command or a recipient; to allow this value, list it after `in`".to_owned()
                     }
                     _ => String::new(),
                 };

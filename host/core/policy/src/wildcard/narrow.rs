@@ -35,8 +35,9 @@ impl Cover {
 enum Piece {
     Exactly(char),
     Star(Cover),
-    /// The next two pieces, a slash and a path, may be missing.
-    OptionalPath,
+    OneOf(Cover),
+    /// The next two pieces may both be missing.
+    Optional,
 }
 
 /// Whether `text` matches the pattern.
@@ -45,6 +46,7 @@ pub(crate) fn matches(pattern: &str, text: &str) -> bool {
         return pattern == text;
     }
     matches_text(pattern, text)
+        && !leaves_its_folder(text)
         && !names_other_host(pattern, text)
         && pieces(pattern).is_some_and(|pieces| follow(&pieces, text))
 }
@@ -56,13 +58,26 @@ pub(crate) fn is_usable(pattern: &str) -> bool {
 
 /// Whether a pattern matches all texts that another one with a `*` matches.
 pub(crate) fn includes(pattern: &str, other: &str) -> bool {
-    let samples = "a1 -_./:=,+@%?'&"
+    let samples = "a1 -_./:=,+@%?'&~^"
         .chars()
         .map(|c| other.replace('*', &format!("{c}1")));
     matches_text(pattern, other)
         && samples
             .filter(|sample| matches(other, sample))
             .all(|sample| matches(pattern, &sample))
+}
+
+/// Whether the path of an address has a segment `..` in any encoding.
+fn leaves_its_folder(text: &str) -> bool {
+    let path = text.split(['?', '#']).next().unwrap_or(text);
+    let decoded = [("%2e", "."), ("%2f", "/"), ("%5c", "/")]
+        .iter()
+        .fold(path.to_lowercase(), |path, (code, plain)| {
+            path.replace(code, plain)
+        });
+    decoded
+        .split(['/', '\\', ';'])
+        .any(|segment| segment == "..")
 }
 
 /// A pattern such as `*.corp` may mean files or hosts. So it matches no address, and no text that begins with another host.
@@ -136,9 +151,22 @@ impl Star<'_> {
         } else if is_alone {
             " -_./:=+@"
         } else {
-            " -_./:=+@,"
+            " -_./:=+@,~^"
         };
-        Some(vec![Piece::Star(Cover::Text(marks))])
+        let star = Piece::Star(Cover::Text(marks));
+        // `git diff*` must not become `git difftool`.
+        let ends_subcommand = self.pattern.split_whitespace().skip(1).eq([&*word])
+            && after.is_empty()
+            && !before.is_empty()
+            && before.chars().all(|c| c.is_ascii_lowercase());
+        Some(match ends_subcommand {
+            true => vec![
+                Piece::Optional,
+                Piece::OneOf(Cover::Digits(" -_./:=")),
+                star,
+            ],
+            false => vec![star],
+        })
     }
 
     /// `start` is the address from its host up to the `*`.
@@ -175,7 +203,7 @@ fn is_numeric(host: &str) -> bool {
 }
 
 const fn optional(path: Cover) -> [Piece; 3] {
-    [Piece::OptionalPath, Piece::Exactly('/'), Piece::Star(path)]
+    [Piece::Optional, Piece::Exactly('/'), Piece::Star(path)]
 }
 
 /// Whether a word without a scheme is an address, as `*.example.com`, `example.com/*` and `example.com*` are, and `*.md` is not.
@@ -209,8 +237,8 @@ fn follow(pieces: &[Piece], text: &str) -> bool {
                 places.push(place);
                 match pieces.get(place) {
                     Some(Piece::Star(_)) => open.push(place + 1),
-                    Some(Piece::OptionalPath) => open.extend([place + 1, place + 3]),
-                    Some(Piece::Exactly(_)) | None => {}
+                    Some(Piece::Optional) => open.extend([place + 1, place + 3]),
+                    Some(Piece::Exactly(_) | Piece::OneOf(_)) | None => {}
                 }
             }
         }
@@ -222,6 +250,7 @@ fn follow(pieces: &[Piece], text: &str) -> bool {
         for place in before.drain(..) {
             match pieces.get(place) {
                 Some(Piece::Exactly(own)) if *own == c => reach(&mut places, place + 1),
+                Some(Piece::OneOf(cover)) if cover.has(c) => reach(&mut places, place + 1),
                 Some(Piece::Star(cover)) if cover.has(c) => reach(&mut places, place),
                 _ => {}
             }
@@ -269,6 +298,8 @@ mod tests {
             ("/data/*", "/data/2024 report/logo@2x.png"),
             ("+49*", "+49 30 1234-5"),
             ("10.0.*", "10.0.3.4"),
+            ("git diff*", "git diff HEAD~1"),
+            ("git diff*", "git diff"),
             ("@team-*", "@team-sales"),
             ("*.test.js", "src/a.test.js"),
             ("app.log*", "app.log.1"),
@@ -330,6 +361,15 @@ mod tests {
             ("npm test*", "npm test `git push`"),
             ("npm test*", "npm test > .git/config"),
             ("ls*", "ls;reboot"),
+            ("git diff*", "git difftool -x id"),
+            (
+                "https://example.com/public/*",
+                "https://example.com/public/.%2E/admin",
+            ),
+            (
+                "https://example.com/public/*",
+                "https://example.com/public/..%2fadmin",
+            ),
             ("https://acme*.com/*", "https://acme.evil.com/x"),
             ("*@acme*.com", "a@acme.evil.com"),
             ("10.0.*", "10.0.evil.org"),

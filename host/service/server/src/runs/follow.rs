@@ -1,9 +1,9 @@
 //! Follows one flow to its end. All protocols are views of this stream.
 
+use crate::departure::client_left;
 use crate::error::RouteError;
 use crate::handlers::events::Submitted;
 use crate::handlers::stream::PULSE;
-use crate::passing::client_left;
 use crate::principal::Principal;
 use crate::state::HostState;
 use crate::watches::{Subject, Watch, durable_positions};

@@ -4,7 +4,8 @@
 
 use super::{Argument, Check, Condition, Conditions, Constant, excerpt, text_of, values};
 use crate::grants::evidence::identity;
-use crate::wildcard::matches_text;
+use crate::grants::legacy::Edition;
+use crate::wildcard::{address, matches_text};
 use serde_json::Value as Json;
 
 impl Conditions {
@@ -84,6 +85,25 @@ impl Conditions {
     }
 }
 
+/// The host and the rest of an address, in lower case.
+fn place(text: &str) -> Option<(String, String)> {
+    let [scheme, ..] = address(text.trim())?;
+    let rest = text
+        .trim()
+        .get(scheme.len() + "://".len()..)?
+        .to_lowercase();
+    let (authority, path) = rest.split_at(rest.find(['/', '\\', '?', '#']).unwrap_or(rest.len()));
+    let host = authority.rsplit('@').next()?;
+    let host = host
+        .trim_end_matches(":443")
+        .trim_end_matches(":80")
+        .trim_end_matches('.');
+    Some((
+        host.to_owned(),
+        format!("/{}", path.trim_start_matches(['/', '\\'])),
+    ))
+}
+
 fn is_absent(value: &Json, path: &[String]) -> bool {
     match (value, path.split_first()) {
         (Json::Array(items), _) => items.iter().any(|item| is_absent(item, path)),
@@ -132,7 +152,19 @@ impl Constant {
             .split(['/', '\\'])
             .any(|segment| matches!(segment, "." | ".."))
             || (self.text.starts_with('/') && (!text.starts_with('/') || text.contains("//")));
-        is_unclear_path || self.resembles(&text)
+        is_unclear_path || self.resembles(&text) || self.may_be_address(&text)
+    }
+
+    /// Whether a client may take an address for one that this value names, with another scheme, a usual port or a login.
+    fn may_be_address(&self, text: &str) -> bool {
+        let Some((host, path)) = place(text).filter(|_| self.edition == Edition::Current) else {
+            return false;
+        };
+        let Some((own_host, own_path)) = place(&self.text) else {
+            return matches_text(&self.text.to_lowercase(), &host) && self.text.contains('.');
+        };
+        // A pattern such as `http://*` is about the scheme.
+        own_host != "*" && matches_text(&own_host, &host) && matches_text(&own_path, &path)
     }
 
     fn resembles(&self, text: &str) -> bool {

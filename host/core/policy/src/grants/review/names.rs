@@ -7,6 +7,7 @@ use crate::grants::conditions::Conditions;
 use crate::grants::once::Once;
 use crate::grants::outline::{Catalog, field, fields, parts, takes_decimal_text};
 use crate::grants::restriction::{RESTRICT, Restriction};
+use crate::grants::set::Grants;
 use crate::grants::target::Target;
 use crate::wildcard::matches_text;
 use serde_json::{Value as Json, json};
@@ -112,6 +113,40 @@ pub(super) fn check(
         })
     });
     of_grants.chain(of_restrictions).collect()
+}
+
+impl Grants {
+    /// The restrictions on requests with an optional field that none of the covered operations has. They would never apply.
+    #[must_use]
+    pub fn misspelt_fields(&self, catalog: &Catalog) -> Vec<Problem> {
+        let problem = |line: &Restriction| {
+            let restricted = line.request()?;
+            if self.http.iter().any(|own| own.is_near(restricted)) {
+                return None;
+            }
+            let schemas = self.covered_schemas(line, catalog);
+            let optional = line.conditions().flat_map(|all| all.paths_where(true));
+            let mut in_body =
+                optional.filter(|path| path.first().is_some_and(|name| name == "body"));
+            let slip = in_body.find_map(|path| {
+                let check =
+                    |schema: &&Json| check_argument(schema, path, &Conditions::default()).err();
+                schemas
+                    .iter()
+                    .map(check)
+                    .collect::<Option<Vec<Slip>>>()?
+                    .pop()
+            })?;
+            Some(Problem {
+                kind: ProblemKind::Misleading,
+                key: RESTRICT,
+                rule: line.to_string(),
+                fault: slip.fault,
+                correction: slip.correction,
+            })
+        };
+        self.restrictions().filter_map(problem).collect()
+    }
 }
 
 /// A granted tool that the wildcard of a restriction covers, and that lacks one of its arguments.

@@ -273,6 +273,9 @@ fn idle(
         }
         let key = target.key();
         let correction = match restriction.is_total() {
+            true if restriction.request().is_some() => {
+                "check its method, its host and its whole path, or remove it".to_owned()
+            }
             true => "check its spelling, or remove it".to_owned(),
             false => format!(
                 "check its spelling, or add {key} = [{}]",

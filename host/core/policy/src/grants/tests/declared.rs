@@ -293,3 +293,24 @@ fn a_wildcard_that_allows_something_is_narrow() {
         assert_eq!(!problems.is_empty(), is_refused, "{condition}");
     }
 }
+
+#[test]
+fn a_forbidden_address_is_forbidden_in_each_spelling() {
+    for pattern in ["https://evil.test/*", "evil.test"] {
+        let decide = |url| {
+            under(
+                &format!("bank/pay never if url = {pattern}"),
+                json!({ "url": url }),
+            )
+        };
+        for url in [
+            "https://evil.test",
+            "https://evil.test:443/a",
+            "http://u@Evil.test./a",
+            "https://evil.test?q=1",
+        ] {
+            assert_eq!(decide(url), "denied", "{pattern}: {url}");
+        }
+        assert_eq!(decide("https://good.test/evil.test"), "runs");
+    }
+}
