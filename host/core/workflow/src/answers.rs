@@ -1,7 +1,6 @@
 //! The answers so far, and the parts of the next step: what each target gets, and which agent does it.
 
 use crate::correction::{Approvals, Correction, Origin};
-use crate::lost::Lost;
 use crate::performer::Performer;
 use crate::recipient::{Peer, Recipient, chosen, take_best};
 use crate::step::{EVENT, Names, Step, Target, Workflow};
@@ -10,6 +9,14 @@ use manes_policy::grants::PEOPLE;
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+
+/// Why the answer of a step is not whole.
+#[derive(Clone)]
+pub(crate) struct Lost {
+    pub(crate) why: String,
+    /// True if each answer has a form that says what it lacks, so that agents may get it.
+    pub(crate) has_stand_in: bool,
+}
 
 /// One part of a step: a target with its input.
 pub(crate) struct Part {

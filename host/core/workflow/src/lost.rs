@@ -1,18 +1,10 @@
 //! Writes that have taken effect, and whose answers are not whole. Such a step is done, so nothing repeats or replaces it, and its
 //! `undo` applies. Only what needs the answer fails.
 
-use crate::answers::Answers;
+use crate::answers::{Answers, Lost};
 use crate::running::Running;
 use crate::take::{Outcome, Take, at};
 use serde_json::Value as Json;
-
-/// Why the answer of a step is not whole.
-#[derive(Clone)]
-pub(crate) struct Lost {
-    why: String,
-    /// True if each answer has a form that says what it lacks, so that agents may get it.
-    has_stand_in: bool,
-}
 
 /// Only texts are shortened, so a number or a flag in what is left of an answer is whole.
 fn is_whole(value: Option<&Json>) -> bool {

@@ -60,7 +60,8 @@ pub(crate) fn is_usable(pattern: &str) -> bool {
 pub(crate) fn includes(pattern: &str, other: &str) -> bool {
     let samples = "a1 -_./:=,+@%?'&~^"
         .chars()
-        .map(|c| other.replace('*', &format!("{c}1")));
+        .flat_map(|c| [format!("{c}1"), format!("1{c}1")])
+        .map(|covered| other.replace('*', &covered));
     matches_text(pattern, other)
         && samples
             .filter(|sample| matches(other, sample))
