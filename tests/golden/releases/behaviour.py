@@ -1,4 +1,4 @@
-"""Holds what scripts and clients see of the last release: the exit codes, statuses and JSON of everyday commands and routes.
+"""Holds the exit codes, statuses and JSON with which everyday commands and routes answer in the last release.
 
     python3 tests/golden/releases/behaviour.py record MANES VERSION    # once, with the program of that release
     python3 tests/golden/releases/behaviour.py check MANES VERSION

@@ -1,4 +1,4 @@
-"""Records the golden project of a release whose deployed version has lines that later versions refuse or read more narrowly.
+"""Records the golden project whose deployed version has lines that later versions refuse or read more narrowly.
 
     python3 tests/golden/releases/record_void.py MANES COMPONENTS
 
