@@ -170,3 +170,15 @@ pub(crate) fn lines(headers: &[(String, String)]) -> String {
         .map(|(name, text)| format!("\n{name}: {text}"))
         .collect()
 }
+
+/// A loss if the server has sent only a range, or if its JSON stops midway. Without a length, nothing else shows a broken connection.
+pub(crate) fn unfinished(status: reqwest::StatusCode, is_json: bool, body: &str) -> Option<Loss> {
+    if status == reqwest::StatusCode::PARTIAL_CONTENT {
+        return Some(Loss::new(
+            "the server has sent only a range of it, with status 206",
+        ));
+    }
+    let read = || serde_json::from_str::<Json>(body);
+    (is_json && body.starts_with(['{', '[']) && read().is_err_and(|error| error.is_eof()))
+        .then(|| Loss::new("its JSON stops in the middle"))
+}

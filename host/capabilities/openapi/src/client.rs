@@ -244,6 +244,9 @@ impl Client {
             &credentials.secrets,
         );
         if status.is_success() {
+            let kind = response.headers().get(CONTENT_TYPE);
+            let is_json =
+                kind.is_some_and(|kind| kind.to_str().is_ok_and(|kind| kind.contains("json")));
             let (text, is_replaced) = match self
                 .text(response, &credentials.secrets, call.bytes_max)
                 .await
@@ -254,6 +257,7 @@ impl Client {
             };
             let loss = is_replaced
                 .then(|| Loss::new(INVALID_BYTES))
+                .or_else(|| answer::unfinished(status, is_json, &text))
                 .or_else(|| self.answers.loss(&headers))
                 .or_else(|| {
                     let loss = self.answers.further_pages(&call.arguments, &headers, &text);

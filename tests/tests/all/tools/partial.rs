@@ -23,6 +23,8 @@ impl Shop {
             |request| match request.line.split(['/', ' ']).nth(2).unwrap() {
                 "binary" => Reply::json(200, "\0\0"),
                 "silent" => Reply::json(502, ""),
+                "range" => Reply::json(206, "[1]"),
+                "half" => Reply::json(200, r#"{"items": [1, 2,"#),
                 "latin" => Reply {
                     body: b"caf\xe9 au lait".to_vec(),
                     ..Reply::json(200, "")
@@ -62,6 +64,8 @@ impl Shop {
             ("get", "large"),
             ("get", "binary"),
             ("get", "latin"),
+            ("get", "range"),
+            ("get", "half"),
             ("post", "pay"),
             ("post", "broken"),
             ("post", "silent"),
@@ -89,6 +93,8 @@ fn a_workflow_saves_no_part_of_an_answer() {
         "api/large",
         "api/binary",
         "api/latin",
+        "api/range",
+        "api/half",
         "api/broken",
         "vault/sound",
         "vault/odd",
