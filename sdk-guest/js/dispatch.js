@@ -4,6 +4,14 @@
 import { Reject } from './errors.js';
 import { mismatch } from './shape.js';
 
+const topics = [];
+
+/**
+ * `created()` returns the topics of the events that `emit` has created for the running handler.
+ * The test kit replaces it, because several handlers can run there at the same time.
+ */
+export const running = { created: () => topics };
+
 /**
  * Handles an event, and returns the events to emit: an array, or a promise of it if the handler is
  * async.
@@ -12,7 +20,9 @@ export function dispatch(agent, event) {
   const found = agent.handlers.find(({ topic }) => matches(topic, event.topic));
   if (!found) throw new Reject(`${agent.name} has no handler for ${event.topic}`);
   const data = dataOf(event, found.shape);
-  const drafts = (result) => draftsOf(result, event.topic);
+  const created = running.created();
+  created.length = 0;
+  const drafts = (result) => draftsOf(result, event.topic, created);
   const handle = (value) => found.handler.call(agent, value, event);
   const result = isPromise(data) ? data.then(handle) : handle(data);
   return isPromise(result) ? result.then(drafts) : drafts(result);
@@ -28,7 +38,13 @@ export const withAccessors = (event) =>
     thread: { get: () => event.extensions.partitionkey },
   });
 
-function draftsOf(result, topic) {
+function draftsOf(result, topic, created) {
+  if (result == null && created.length > 0) {
+    throw new Reject(
+      `the handler for ${topic} does not return its event for ${created[0]}; ` +
+        'write `return emit(…)`, or `return []` to drop the event',
+    );
+  }
   const drafts = [result ?? []].flat();
   const wrong = drafts.findIndex((draft) => !draft?.topic || !draft.contentType);
   if (wrong < 0) return drafts;

@@ -3,6 +3,7 @@
 // `#host` is the host in a component, and `testing/host.js` in Node.
 
 import * as host from '#host';
+import { running } from './dispatch.js';
 import { Optional } from './shape.js';
 
 export { CallError, Conflict, Reject, Retry } from './errors.js';
@@ -34,6 +35,7 @@ export const optional = (shape) => new Optional(shape);
 
 /** Returns an event for a handler to return. */
 export function emit(topic, data, { contentType, delayMs = 0, extensions = {} } = {}) {
+  running.created().push(topic);
   const draft = (type, content) => ({
     topic,
     contentType: type,

@@ -2,7 +2,7 @@
 // module.
 
 import * as host from '#tasks';
-import { dataOf } from './dispatch.js';
+import { dataOf, running } from './dispatch.js';
 import { call, Reject } from './errors.js';
 import { emit } from './index.js';
 
@@ -48,7 +48,14 @@ function voteOf({ events: [event] }, shape) {
 }
 
 /** Starts a task for each event, and returns their ids in the same order. */
-export const start = (events) => call(host.start, events);
+export function start(events) {
+  // The handler need not return an event that has become a task.
+  const created = running.created();
+  const started = new Set(events.map(({ topic }) => topic));
+  const others = created.splice(0).filter((topic) => !started.has(topic));
+  created.push(...others);
+  return call(host.start, events);
+}
 
 /** Waits until `need` of the tasks have ended, and returns the outcomes of all in their order. */
 export const wait = (tasks, { need = tasks.length, withinMs } = {}) =>

@@ -1,7 +1,7 @@
 // The state of the test kit: the running attempt, the memory, log lines and mocks.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { dispatch, isPromise } from '../dispatch.js';
+import { dispatch, isPromise, running } from '../dispatch.js';
 import { brief } from '../shape.js';
 import { argumentsOf, resultOf } from '../values.js';
 
@@ -10,6 +10,7 @@ import { argumentsOf, resultOf } from '../values.js';
  * not share it.
  */
 export const context = new AsyncLocalStorage();
+running.created = () => context.getStore()?.created ?? [];
 
 /** The entries of the memory by their keys. */
 export const entries = new Map();
@@ -20,7 +21,7 @@ export const entries = new Map();
  */
 export function* handle(agent, event, options) {
   const state = { linesBefore: 0, ...options, agent: agent.name, changes: new Map(), lines: 0 };
-  Object.assign(state, { user: event.user, thread: event.thread });
+  Object.assign(state, { user: event.user, thread: event.thread, created: [] });
   try {
     const result = context.run(state, () => dispatch(agent, event));
     const drafts = isPromise(result) ? yield result : result;

@@ -63,3 +63,20 @@ test('patterns match topics as in a host', () => {
   assert.ok(matches('a.*.c', 'a.b.c') && matches('a.>', 'a.b.c') && matches('>', 'a'));
   assert.ok(!matches('a.>', 'a') && !matches('a.*', 'a.b.c') && !matches('a.b', 'a.c'));
 });
+
+test('a handler that creates an event and returns nothing is rejected, and no other', async () => {
+  const pause = () => new Promise((resolve) => setTimeout(resolve));
+  const agent = new Agent({ name: 'a' })
+    .on('forgets', async () => {
+      emit('b', 1);
+      await pause();
+    })
+    .on('drops', () => (emit('b', 1), []))
+    .on('quiet', pause);
+  const topics = ['quiet', 'forgets', 'drops', 'quiet'];
+  const ends = await Promise.allSettled(topics.map((topic) => run(agent, topic, {})));
+  const [before, forgot, dropped, after] = ends;
+  assert.equal(forgot.reason.name, 'Reject');
+  assert.match(forgot.reason.message, /forgets does not return its event for b; write `return/);
+  assert.deepEqual([before.value, dropped.value, after.value], [[], [], []]);
+});
