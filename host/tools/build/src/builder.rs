@@ -6,6 +6,7 @@ use crate::language::Language;
 use crate::lock::lock;
 use crate::sdk;
 use crate::sources::{BuildMethod, BuildRecord, BuildTarget, Sources, outdated, targets};
+use crate::unseen_grants;
 use anyhow::{Context as _, Result, anyhow};
 use manes_manifest::{
     BLOBSTORE_COMPONENT, BUILD_FOLDER, Manifest, ROLE_COMPONENT, WORKFLOW_COMPONENT,
@@ -22,6 +23,7 @@ use tokio::process::Command;
 /// # Errors
 /// A build failed.
 pub async fn refresh(manifest: &Manifest, home: &Path, report: impl Fn(&str)) -> Result<()> {
+    unseen_grants::check(manifest)?;
     write_own_components(manifest)?;
     write_interpreters(manifest, home, &report).await?;
     if outdated(manifest, home).is_empty() {
@@ -94,6 +96,7 @@ pub async fn build(
     targets: Vec<BuildTarget>,
     report: impl Fn(&str),
 ) -> Result<()> {
+    unseen_grants::check(manifest)?;
     write_interpreters(manifest, home, &report).await?;
     let _lock = lock(&manifest.resolve(Path::new(BUILD_FOLDER)), &report).await?;
     build_locked(manifest, home, targets, &report).await
@@ -150,20 +153,6 @@ async fn build_locked(
                 report(&format!("building {names} ({title})"));
                 if let Some(language) = language {
                     sdk::write(&manifest.folder, language)?;
-                    for BuildTarget { name, function, .. } in &targets {
-                        let grants = manifest.grants(name).unwrap_or_default();
-                        let has_some = !grants.directories.is_empty()
-                            || (!grants.env.is_empty() && function.is_none());
-                        if has_some
-                            && !manifest.sandboxed_mcp.contains_key(name)
-                            && !language.has_files()
-                        {
-                            report(&format!(
-                                "`directories` and `env` of {name} have no effect, because components in \
-                                 {title} see no files and no environment; use a tool or `config`"
-                            ));
-                        }
-                    }
                 }
                 for target in &targets {
                     let failed = || format!("cannot build {}", target.name);

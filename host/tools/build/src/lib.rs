@@ -17,6 +17,7 @@ pub mod rust_bindings;
 pub mod sdk;
 pub mod sources;
 pub mod toolchain;
+pub mod unseen_grants;
 mod world;
 
 pub use world::{FIRST_WORLD, host_packages};
