@@ -101,8 +101,13 @@ impl Manifest {
         }
         sum_problem(budget, catalog).or_else(|| {
             (!self.may_spend(agent, budget)).then(|| {
+                // Where another agent has the tool, its calls pass this budget unlimited.
+                let kind = match self.may_spend("", budget) {
+                    true => ProblemKind::Void,
+                    false => ProblemKind::Doubtful,
+                };
                 problem(
-                    ProblemKind::Doubtful,
+                    kind,
                     line,
                     "counts no call that `tools` grants",
                     match agent {

@@ -332,7 +332,7 @@ fn only_a_certainly_void_line_is_refused() {
         (
             &format!("{workflow}\nbudget = ['9 amount of shop/refund per day']"),
             "counts no call",
-            false,
+            true,
         ),
         (
             "budget = ['1 call of shop/re* per day', '$1 per day', '9.5 amount of shop/* per user per day']",
