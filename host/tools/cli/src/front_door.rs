@@ -54,10 +54,9 @@ pub(crate) fn check(args: &ListenArgs, manifest: &Manifest) -> anyhow::Result<()
             "the links in notifications open only on this machine; --public-url sets another address"
         );
     }
-    if let Some(agent) = manifest
-        .agent_without_model()
-        .filter(|_| args.listen.is_some())
-    {
+    let nats = &manifest.nats;
+    let has_clients = args.listen.is_some() || !nats.inputs.is_empty() || !nats.outputs.is_empty();
+    if let Some(agent) = manifest.agent_without_model().filter(|_| has_clients) {
         return Err(usage(format!(
             "{agent} would answer clients with a script, or with whichever model server runs on this machine; name the model, as in \
              [model.default] with uses = \"ollama/qwen3\", or uses = \"script\" for a trial"
