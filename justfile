@@ -10,7 +10,7 @@ programs := "--bin manes --bin manes-verify"
 # The linters check only files that this commit does not have.
 lint_since := "c28574e"
 # The commit of the last release, from which `soak` upgrades.
-released := "bb65d5a7"
+released := "97912102"
 wasm := "wasm32-wasip2"
 
 # List the tasks.

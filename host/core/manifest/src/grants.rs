@@ -58,7 +58,7 @@ impl Manifest {
         });
         let as_tools = as_tools.map(|(name, group)| (name.clone(), group.clone()));
         let people = people.chain(as_tools).collect();
-        Grants { people, ..grants }
+        Grants { people, ..grants }.in_edition(self.edition)
     }
 
     /// The web APIs whose tools an agent may call, if it has restrictions on requests.

@@ -102,7 +102,7 @@ use check::values::{
 use invalid::Invalid;
 use manes_engine::deploy::SECTION_SETTING;
 use manes_policy::budget::Budget;
-use manes_policy::grants::{Approvers, FlowRules, Restriction};
+use manes_policy::grants::{Approvers, Edition, FlowRules, Restriction};
 use manes_policy::topic::Pattern;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -254,6 +254,9 @@ pub struct Manifest {
     /// True if its agents and capabilities come from the deployment records of a ledger.
     #[serde(skip)]
     pub is_recorded: bool,
+    /// The meaning of its rules. It is an earlier one only while a host of the last release could take over.
+    #[serde(skip)]
+    pub edition: Edition,
     /// The agents and capabilities whose granted folder this machine lacks after a takeover, each with that folder.
     #[serde(skip)]
     pub lacked_folders: BTreeMap<String, String>,

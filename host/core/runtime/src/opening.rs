@@ -74,6 +74,7 @@ pub fn duties(host: &Arc<Host>, ledger: PathBuf) -> JoinSet<()> {
     tasks.spawn(async move { schedules::run(&submitting).await });
     tasks.spawn(retention::run(host.clone(), ledger));
     tasks.spawn(witnesses::run(host.clone()));
+    tasks.spawn(host.clone().adopt_edition());
     tasks
 }
 

@@ -315,7 +315,9 @@ async fn start(
     }
     if let Some(server) = &server {
         let share = Arc::unwrap_or_clone(manifest).for_partition(partition);
-        manifest = Arc::new(share.map_err(usage)?);
+        let mut share = share.map_err(usage)?;
+        share.edition = RunningHosts(server.clone()).edition(&ledger).await?;
+        manifest = Arc::new(share);
         if is_command && partition.is_divided() && partition.number == 0 {
             // The other partitions must not take their rules for current any more.
             server.post_notice(bytes::Bytes::new()).await?;

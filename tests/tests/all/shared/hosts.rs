@@ -481,3 +481,38 @@ fn a_program_reaches_the_next_leader_with_its_interpreter() {
     assert_eq!(ran["results"][0]["data"], "green tea", "{ran}");
     manes(&second, &ledger).arg("verify").ok();
 }
+
+#[test]
+fn after_a_takeover_an_agent_waits_for_a_folder_that_the_machine_lacks() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let grant = "directories = [{ host = 'data', guest = '/d', access = 'read' }]";
+    let (first, up, second) = two_machines(&ledger, grant);
+    let standby = manes(&second, &ledger).args(["up", "--json"]).start();
+    until("the standby", || {
+        standby.errors().contains("standing by").then_some(())
+    });
+    std::fs::remove_dir_all(second.folder().join("data")).unwrap();
+    up.terminate();
+    until("the takeover", || {
+        let agents = manes(&second, &ledger).arg("agents").run().stdout;
+        agents.contains("lacks the folder").then_some(())
+    });
+    let sent = manes(&second, &ledger)
+        .args(["emit", "a.do", r#"[["read", "/d/list"]]"#])
+        .json();
+    let flow = || {
+        manes(&first, &ledger)
+            .args(["flow", sent["flow"].as_str().unwrap()])
+            .json()
+    };
+    run(&second, &ledger, &json!([]))
+        .args(["--timeout", "1"])
+        .refuses(6, &["lacks the folder"]);
+    assert_eq!(flow()["activations"], json!([]));
+    std::fs::create_dir(second.folder().join("data")).unwrap();
+    manes(&second, &ledger).arg("apply").ok();
+    until("the held event", || {
+        (flow()["status"] == "done").then_some(())
+    });
+}

@@ -16,7 +16,7 @@ mod hosts;
 mod late_outcomes;
 mod missing;
 mod odd_messages;
-mod older_hosts;
+pub(crate) mod older_hosts;
 mod peers;
 mod requests;
 mod restore;

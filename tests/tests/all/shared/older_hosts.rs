@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 const HOSTS: &str = "manes.orders.hosts";
 
 /// What a host of the last release announces.
-fn last_release() -> Value {
+pub(crate) fn last_release() -> Value {
     json!({ "erases": true, "decompresses": true, "counts_sums": true })
 }
 
 /// Answers as a standby that announces `fields`, while `action` runs.
-fn beside_a_host(server: &NatsServer, mut fields: Value, action: impl FnOnce()) {
+pub(crate) fn beside_a_host(server: &NatsServer, mut fields: Value, action: impl FnOnce()) {
     let mut other = server.client();
     other.subscribe(HOSTS);
     other.await_server();

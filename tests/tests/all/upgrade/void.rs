@@ -4,6 +4,7 @@ use super::Release;
 use crate::cli::cmd::until;
 use crate::cli::desk::{Desk, Up};
 use crate::shared::manes;
+use crate::shared::older_hosts::{beside_a_host, last_release};
 use crate::shared::server::NatsServer;
 use manes_tests::door::DoorClient;
 use std::fs;
@@ -115,4 +116,24 @@ fn a_new_standby_is_not_ready_until_the_version_is_corrected() {
     until("a ready standby", || {
         (door.get("/readyz").status == 200).then_some(())
     });
+}
+
+#[test]
+fn rules_keep_their_old_meaning_just_as_long_as_an_old_host_could_take_over() {
+    let (release, server) = (Release::copy("0.6.0-void"), NatsServer::start(""));
+    let ledger = server.ledger("", "orders");
+    release.manes(&["copy", &ledger]).ok();
+    let command = |words: &str| manes(&release.desk, &ledger).args(words.split(' '));
+    let is_old = || command("doctor").run().stdout.contains("order = A*");
+    let mut leader = None;
+    beside_a_host(&server, last_release(), || {
+        leader = Some(Up::ready(command("up")));
+        command("run greeter Hello").ok();
+        assert!(is_old());
+    });
+    until("the current meaning", || (!is_old()).then_some(()));
+    command("run greeter Hello").ok();
+    for flow in command("flows --status done").json().as_array().unwrap() {
+        command("replay").arg(flow["flow"].as_str().unwrap()).ok();
+    }
 }

@@ -14,6 +14,7 @@ use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
 use manes_policy::budget::BudgetUse;
+use manes_policy::grants::Edition;
 use manes_policy::host_package::HostPackage;
 use std::collections::{BTreeMap, HashMap};
 
@@ -142,6 +143,30 @@ fn budget_view(budget: BudgetUse<'_>, whole: Option<&Undivided>) -> BudgetView {
         used: budget.budget.amount_text(budget.used),
         percent: budget.budget.percent(budget.used),
     }
+}
+
+/// The edition of the rules in the last deployment of an agent, if there is one.
+///
+/// # Errors
+/// The ledger is damaged, or the disk cannot be read.
+pub fn edition(records: &impl Records) -> Result<Option<Edition>, LedgerError> {
+    for position in records
+        .positions(&RecordQuery::Deployments)?
+        .into_iter()
+        .rev()
+    {
+        let mut found = None;
+        records.each_at(&[position], |entry| {
+            let is_deployment = entry.envelope.kind() == RecordKind::Deployment;
+            let is_deployed = is_deployment && entry.envelope.status != Some(REMOVED);
+            found =
+                DeploymentBody::of(&entry).filter(|body| is_deployed && body.role == deploy::AGENT);
+        })?;
+        if let Some(body) = found {
+            return Ok(Some(body.grants.edition));
+        }
+    }
+    Ok(None)
 }
 
 /// Lists all deployments of the ledger, with the position of their records, by leaf hash. Other

@@ -23,7 +23,7 @@ mod waits;
 mod withheld;
 mod witnesses;
 
-pub use agents::{deployed, deployed_with, deployments};
+pub use agents::{deployed, deployed_with, deployments, edition};
 pub use conversation::conversation;
 pub use dead_letters::{
     asked_write, dead, dead_count, dead_letter, dead_letters_of, flows_with_letters,

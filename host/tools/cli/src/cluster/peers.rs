@@ -5,7 +5,10 @@ use crate::output::print_note;
 use manes_cluster::{HostIdentity, HostObstacles, PeerService, SharedLedger, Term};
 use manes_engine::journal::LateOutcomes;
 use manes_format::ids::PublicKey;
+use manes_ledger::Ledger;
+use manes_policy::grants::Edition;
 use manes_runtime::host::{Host, OtherHosts};
+use manes_runtime::query;
 use manes_runtime::workers::{LeaderError, Worker, WorkerEnd};
 use manes_server::{Gateway, StandbyDoor};
 use std::convert::Infallible;
@@ -158,6 +161,19 @@ async fn end_of(term: u64, mut terms: watch::Receiver<Term>) {
 /// The hosts that answer on the server of a ledger.
 #[derive(Debug)]
 pub(crate) struct RunningHosts(pub(crate) SharedLedger);
+
+impl RunningHosts {
+    /// The edition in which a new leader records rules. An older host would resume its attempts with their earlier meaning.
+    pub(crate) async fn edition(self, ledger: &Arc<dyn Ledger>) -> anyhow::Result<Edition> {
+        let recorded = query::edition(ledger)?.unwrap_or_default();
+        if recorded == Edition::Current {
+            return Ok(recorded);
+        }
+        let older = tokio::task::spawn_blocking(move || self.older()).await?;
+        let older = older.map_err(anyhow::Error::msg)?;
+        Ok(older.map_or(Edition::Current, |_| recorded))
+    }
+}
 
 impl OtherHosts for RunningHosts {
     fn older(&self) -> Result<Option<String>, String> {

@@ -3,7 +3,6 @@
 use super::DoctorCheck;
 use crate::args::Global;
 use crate::{context, paths};
-use manes_engine::deploy::AGENT;
 use manes_policy::grants::Edition;
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
@@ -23,12 +22,7 @@ pub(super) fn checks(global: &Global) -> Vec<DoctorCheck> {
         return Vec::new();
     };
     let reader = context::open_reader(&paths::ledger(global)).ok();
-    let deployed = reader.and_then(|reader| query::deployments(&reader).ok());
-    let agents = deployed.iter().flat_map(|all| all.values());
-    let last = agents
-        .filter(|(_, body)| body.role == AGENT)
-        .max_by_key(|(position, _)| position);
-    let (what, changes) = match last.map(|(_, body)| body.grants.edition) {
+    let (what, changes) = match reader.and_then(|reader| query::edition(&reader).ok()?) {
         Some(Edition::Current) => return Vec::new(),
         Some(Edition::Before0_7) => (
             BEFORE,
@@ -64,6 +58,10 @@ fn of_features(manifest: &Manifest) -> Vec<Change> {
         if !names.is_empty() {
             changes.push((format!("{}: {change}", names.join(", ")), step.to_owned()));
         }
+    }
+    if let Err(refusal) = manes_build::unseen_grants::check(manifest) {
+        let step = "do that now, because builds refuse the grant".to_owned();
+        changes.push((refusal.to_string(), step));
     }
     changes.push((
         "some routes and commands now refuse what they used to guess, such as a requeue after a write".to_owned(),
@@ -120,7 +118,7 @@ fn of_calls(manifest: &Manifest) -> Vec<Feature<'_>> {
             "answer the waiting questions before the upgrade",
         ),
         (
-            written_in(&["py"]),
+            written_in(&["py", "js", "mjs", "ts"]),
             "after its next build, a handler that calls `emit` and returns nothing rejects its event",
             "write `return emit(…)`, or `return []`",
         ),
@@ -163,7 +161,7 @@ fn of_services(manifest: &Manifest) -> Vec<Feature<'_>> {
         ),
         (
             Vec::from_iter(manifest.agent_without_model()),
-            "`manes up --listen` and budgets in dollars now need a section for its model",
+            "`manes up --listen`, subjects of NATS and budgets in dollars now need a section for its model",
             "add [model.default]",
         ),
         (
