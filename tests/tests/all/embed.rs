@@ -128,6 +128,16 @@ async fn a_write_waits_for_its_approval_across_a_restart_and_happens_once() -> R
 }
 
 #[tokio::test]
+async fn a_void_rule_keeps_an_embedded_host_from_starting() {
+    let desk = till("shop:till/prices', 'shop:till/prices#price ask");
+    let prices = Capability::new("prices", WIT).read("prices.price", |_, (_,): (String,)| async {
+        Ok::<u32, String>(400)
+    });
+    let refusal = start(&desk, prices).await.unwrap_err().to_string();
+    assert!(refusal.contains("never asks"), "{refusal}");
+}
+
+#[tokio::test]
 async fn mistakes_of_the_application_are_errors_and_the_host_goes_on() -> Result<(), Error> {
     let desk = till("shop:till/prices");
     let misspelt = Capability::new("prices", WIT).read("prices.cost", |_, ()| async {});

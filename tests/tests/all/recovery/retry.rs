@@ -118,6 +118,13 @@ fn a_slow_answer_begins_before_the_model_has_decided_and_breaks_off_if_it_fails(
             (head.status, is_whole, has_choices),
             (200, trouble == 0, trouble == 0)
         );
+        if !is_whole {
+            // A client repeats a request whose connection has broken.
+            let again = app.post_for_chunks("/v1/chat/completions", &request);
+            assert_eq!(again.status, 422);
+            assert_eq!(listed(&service.desk, "flows", "flow").len(), 1);
+        }
+        assert_eq!(service.refunds(), 1);
     }
 }
 

@@ -299,7 +299,7 @@ impl CallPath {
     ) -> Option<Result<(), String>> {
         let (start, inner) = history.recorded()?;
         let (earlier, later) = history.missed.split_at(start);
-        // Up to version 0.6, a new instance did not get the earlier calls.
+        // The records may come from an instance that began here, without the earlier calls.
         let has_begun_anew = !history.is_live
             && earlier.iter().any(|missed| missed.inner.are_first)
             && later.first().is_some_and(|missed| missed.call.is_some());
