@@ -345,7 +345,7 @@ impl Gauges {
             ),
             (
                 "agent_ready",
-                "1 if the agent is ready, 0 if it is paused or waits for a capability",
+                "1 if the agent is ready, 0 if it is paused or waits",
                 &gauges.ready,
             ),
         ];
