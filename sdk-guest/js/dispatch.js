@@ -2,15 +2,8 @@
 // test kit share it.
 
 import { Reject } from './errors.js';
+import { running } from './running.js';
 import { mismatch } from './shape.js';
-
-const topics = [];
-
-/**
- * `created()` returns the topics of the events that `emit` has created for the running handler.
- * The test kit replaces it, because several handlers can run there at the same time.
- */
-export const running = { created: () => topics };
 
 /**
  * Handles an event, and returns the events to emit: an array, or a promise of it if the handler is

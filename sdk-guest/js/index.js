@@ -3,7 +3,7 @@
 // `#host` is the host in a component, and `testing/host.js` in Node.
 
 import * as host from '#host';
-import { running } from './dispatch.js';
+import { running } from './running.js';
 import { Optional } from './shape.js';
 
 export { CallError, Conflict, Reject, Retry } from './errors.js';

@@ -2,9 +2,10 @@
 // module.
 
 import * as host from '#tasks';
-import { dataOf, running } from './dispatch.js';
+import { dataOf } from './dispatch.js';
 import { call, Reject } from './errors.js';
 import { emit } from './index.js';
+import { running } from './running.js';
 
 /** Asks the agent that subscribes to a topic, and returns its answer. */
 export const ask = (topic, question, shape) => askAll(topic, [question], shape)[0];

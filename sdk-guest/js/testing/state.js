@@ -1,7 +1,8 @@
 // The state of the test kit: the running attempt, the memory, log lines and mocks.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { dispatch, isPromise, running } from '../dispatch.js';
+import { dispatch, isPromise } from '../dispatch.js';
+import { running } from '../running.js';
 import { brief } from '../shape.js';
 import { argumentsOf, resultOf } from '../values.js';
 

@@ -295,12 +295,10 @@ mod tests {
 
     #[test]
     fn paths_do_not_depend_on_the_machine() {
-        let project = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let project = &std::env::current_dir().unwrap();
+        let own = project.join("src/lib.rs");
         for (path, expected) in [
-            (
-                concat!(env!("CARGO_MANIFEST_DIR"), "/src/lib.rs"),
-                "src/lib.rs",
-            ),
+            (own.to_str().unwrap(), "src/lib.rs"),
             ("././src/lib.rs", "src/lib.rs"),
             (
                 "/home/ada/shop/.manes/sdk/c/manes.c",

@@ -204,7 +204,7 @@ mod tests {
     /// With `MANES_UPDATE` set, this test writes the bindings: `just bindings`.
     #[test]
     fn the_sdk_has_the_bindings_of_the_contract() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
+        let root = std::env::current_dir().unwrap().join("../../..");
         for (name, text) in of_sdk(&root.join("wit")).unwrap() {
             let file = root.join(format!("sdk-guest/rust/src/bindings/{name}.rs"));
             if std::env::var_os("MANES_UPDATE").is_some() {

@@ -267,7 +267,9 @@ fn clients_reach_no_model_that_the_manifest_does_not_name() {
     Cmd::manes(&clerk(&[]))
         .args(["up", "--listen", "127.0.0.1:0"])
         .refuses(2, &["clerk", "[model.default]"]);
-    Cmd::manes(&clerk(&["[nats.in.orders]\nsubject = 'orders.*'"]))
-        .args(["up"])
-        .refuses(2, &["clerk", "[model.default]"]);
+    Cmd::manes(&clerk(&[
+        "[nats.in.orders]\nsubject = 'orders.*'\ntopic = 'clerk'",
+    ]))
+    .args(["up"])
+    .refuses(2, &["clerk", "[model.default]"]);
 }
