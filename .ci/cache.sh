@@ -60,6 +60,7 @@ note_times() {
 restore_times() {
     if [ -f "$times" ] && is_clean; then
         while read -r time path; do touch --no-dereference --date "@$time" "$path"; done <"$times"
+        touch "$times.restored"
     fi
 }
 
@@ -74,6 +75,8 @@ restore)
     unpack "$tests" target/tests target/tmp
     ;;
 save-libraries)
+    # The archive already comes from this tree.
+    if [ -f "$times.restored" ]; then exit; fi
     note_times
     echo "${CARGO_INCREMENTAL:-0}" >target/incremental
     keep "$libraries" target/tools/bin/just "$times" target/incremental \
