@@ -69,10 +69,10 @@ pub(crate) fn tools(
     components: impl IntoIterator<Item = Arc<ComponentCapability>>,
     builtin: &[Arc<dyn ProviderFactory>],
     is_named: impl Fn(&str) -> bool,
-) -> Result<Arc<ToolCapability>, WitError> {
+) -> Result<ToolCapability, WitError> {
     let mut servers = component_servers(components, is_named)?;
     servers.extend_from_slice(builtin);
-    ToolCapability::new(servers).map(Arc::new)
+    ToolCapability::new(servers)
 }
 
 /// Adds the tools of an agent's own program to its capabilities, if its section names any.

@@ -37,6 +37,24 @@ fn call(function: &str, args: &str, result: &str) -> String {
     )
 }
 
+#[test]
+fn a_role_answers_in_a_case_although_a_granted_server_does_not_run() {
+    let desk = Desk::new(
+        "[role.clerk]\nprompt = 'Help.'\ntools = ['handbook/search']\n[documents.handbook]\ndirectory = 'data'\n\
+         [model.default]\nuses = 'script:model.toml'",
+    );
+    std::fs::write(
+        desk.folder().join("model.toml"),
+        "[[reply]]\ntext = 'Hello.'",
+    )
+    .unwrap();
+    let case = "[[event]]\ntopic = 'clerk'\ndata = 'Hi'\n[[expect]]\ntopic = 'clerk.done'\ndata = '\"Hello.\"'";
+    Cmd::manes(&desk)
+        .arg("test")
+        .arg(write_case(&desk, case))
+        .ok();
+}
+
 const DONE: &str = "[[expect]]\ntopic = \"did\"\n";
 
 /// Writes a case, runs it and returns its result.

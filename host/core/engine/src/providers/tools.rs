@@ -47,6 +47,8 @@ pub struct ToolCapability {
     /// By the name of the server.
     servers: Arc<BTreeMap<String, Arc<dyn ProviderFactory>>>,
     fixed_lists: FixedLists,
+    /// True in a test, where stubs take the place of the servers that do not run.
+    has_stubs: bool,
 }
 
 /// The tools of each component that has listed them without any call of its own. Every fresh instance would list the same
@@ -135,7 +137,14 @@ impl ToolCapability {
     /// # Errors
     /// The contract of Manes cannot be read.
     pub fn with_server(&self, server: Arc<dyn ProviderFactory>) -> Result<Self, WitError> {
-        Self::new(self.servers.values().cloned().chain([server]).collect())
+        let all = Self::new(self.servers.values().cloned().chain([server]).collect())?;
+        Ok(all.with_stubs(self.has_stubs))
+    }
+
+    /// Says whether stubs take the place of the missing servers.
+    #[must_use]
+    pub fn with_stubs(self, has_stubs: bool) -> Self {
+        Self { has_stubs, ..self }
     }
 
     /// Combines those of the capabilities that export `manes:tools/toolbox`.
@@ -166,6 +175,7 @@ impl ToolCapability {
             effects,
             version: version(&servers, &BTreeMap::new()),
             servers: Arc::new(servers),
+            has_stubs: false,
         })
     }
 
@@ -216,6 +226,7 @@ impl ProviderFactory for ToolCapability {
             guest,
             servers: self.servers.clone(),
             fixed_lists: self.fixed_lists.clone(),
+            has_stubs: self.has_stubs,
             used: Arc::default(),
         });
         Box::pin(ready(Ok(instance)))
@@ -259,6 +270,7 @@ struct ToolInstance {
     guest: GuestContext,
     servers: Arc<BTreeMap<String, Arc<dyn ProviderFactory>>>,
     fixed_lists: FixedLists,
+    has_stubs: bool,
     /// The servers that earlier calls used. Calls that cannot share a server get it in the order of their starts.
     used: Arc<Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<UsedServer>>>>>,
 }
@@ -319,7 +331,11 @@ impl ToolInstance {
         // A program creates some of its tools only when it runs.
         let names_tool = |rule: &&Rule| {
             let server = rule.name().split('/').next().unwrap_or_default();
-            !server.contains('*') && server != own::SERVER && grants.offer_tool(rule.name())
+            let is_stubbed = self.has_stubs && !self.servers.contains_key(server);
+            !server.contains('*')
+                && server != own::SERVER
+                && !is_stubbed
+                && grants.offer_tool(rule.name())
         };
         let mut lacking = Vec::from_iter(grants.tools.iter().filter(names_tool));
         let servers: Vec<String> = self.visible().map(str::to_owned).collect();

@@ -206,7 +206,8 @@ impl Host {
             let tools = assembly::tools(components, &plan.builtin, |name| {
                 plan.manifest.names_server(name)
             })?;
-            plan.builtin.push(tools);
+            plan.builtin
+                .push(Arc::new(tools.with_stubs(self.script.is_some())));
         }
         Box::pin(self.list_component_tools(&mut plan)).await;
         for (name, grants) in agent_grants {

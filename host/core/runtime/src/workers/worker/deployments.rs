@@ -340,7 +340,9 @@ impl Plan<'_> {
         for leaf in leaves {
             components.push(self.capability(leaf).await?);
         }
-        assembly::tools(components, &servers, |_| true).map_err(|error| error.to_string().into())
+        assembly::tools(components, &servers, |_| true)
+            .map(Arc::new)
+            .map_err(|error| error.to_string().into())
     }
 
     /// A built-in provider of this host.
