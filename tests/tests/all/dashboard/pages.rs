@@ -163,7 +163,10 @@ fn what_if_shows_the_calls_that_would_change() {
 #[test]
 fn agents_are_shown_with_their_grants_and_failed_events() {
     let desk = Desk::csv();
-    desk.write_manifest(&(csv_manifest() + "[flow.other]\npublish = ['a.*', 'a.b if n < 5']"));
+    let script = crate::cli::desk::component("script");
+    let doubtful =
+        format!("[agent.other]\ncomponent = {script:?}\nsubscribe = ['other']\npublish = ['a.b']");
+    desk.write_manifest(&(csv_manifest() + &doubtful));
     let up = desk.up();
     Cmd::manes(&desk)
         .args(["run", "csv.question", "not JSON"])
@@ -175,7 +178,7 @@ fn agents_are_shown_with_their_grants_and_failed_events() {
     for words in [
         "csv.question",
         "capabilities = [\"manes:table/table\"]",
-        "a.b if n < 5 limits nothing, because a.*",
+        "a.b reaches no agent",
         "Dead letters",
         "manes retry",
     ] {

@@ -247,7 +247,7 @@ fn a_command_uses_any_leader_and_never_replaces_one() {
     shop.service.kill(0);
     shop.say(1, "hi").ok();
     for list in ["agents", "hosts"] {
-        assert!(shop.manes(list).ok().stderr.contains("partition 0"));
+        assert!(shop.manes(list).exits(1).stderr.contains("partition 0"));
     }
     assert_eq!(shop.column("token list", "name"), ["app"]);
     shop.service.manes(1, "dashboard").ok();
