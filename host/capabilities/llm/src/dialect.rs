@@ -42,6 +42,10 @@ pub(crate) struct Dialect {
     pub(crate) hides_schemas: bool,
     /// True if the limit of an answer is named `max_completion_tokens`.
     pub(crate) counts_completion: bool,
+    /// True if the server may store a chat completion unless the request forbids that. Other servers can refuse the field.
+    pub(crate) stores_chats: bool,
+    /// True if the model is known to return encrypted reasoning on request.
+    pub(crate) seals_reasoning: bool,
     /// The highest limit of an answer.
     pub(crate) max_tokens: u32,
     /// True if `max_tokens` does not depend on the length of the prompt.
@@ -105,6 +109,8 @@ impl Dialect {
             },
             hides_schemas: has_grammar,
             counts_completion: is_openai || is_o_series || version >= Some((5, 0)),
+            stores_chats: is_openai,
+            seals_reasoning: (is_o_series || version >= Some((5, 0))) && !model.contains("-chat"),
             max_tokens: u32::MAX,
             limit_is_of_model: true,
             sees_pictures: format != Format::Cohere,

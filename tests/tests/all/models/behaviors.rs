@@ -56,6 +56,14 @@ fn behaves(wire: Wire, uses: &str, path: &str, header: &str) {
         *replies.lock().expect("a lock") = given.into();
         let ran = ask(&desk, "Cancel A7.").arg("--json").exits(code).json();
         assert_eq!(model.requests().len(), requests, "{ran}");
+        if matches!(wire, Wire::Responses | Wire::Interactions) {
+            assert!(
+                model
+                    .requests()
+                    .iter()
+                    .all(|request| request.body["store"] == false)
+            );
+        }
         ran
     };
 

@@ -327,3 +327,19 @@ fn budgets_count_reasoning_summaries_and_the_long_cache() {
     assert_eq!(replays(&desk, ran["flow"].as_str().unwrap())["cost"], 3421);
     assert!(model.requests()[0].body.get("temperature").is_none());
 }
+
+#[test]
+fn a_provider_stores_a_response_only_if_the_program_asks_for_that() {
+    let model = Mock::new(|_| Reply::error(400, "enough"));
+    let desk = juggler(&[&model.model("default", "openai_resp/gpt-5", "")]);
+    for (settings, is_stored) in [(json!({}), false), (json!({ "store": true }), true)] {
+        relay(&desk, "responses", &question("responses", settings));
+        let requests = model.requests();
+        let sent = &requests.last().unwrap().body;
+        assert_eq!(sent["store"], is_stored);
+        assert_eq!(
+            sent["include"][0] == "reasoning.encrypted_content",
+            !is_stored
+        );
+    }
+}

@@ -52,6 +52,7 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         limit: prompt.limit.tokens,
         "temperature": prompt.temperature,
         "reasoning_effort": prompt.effort,
+        "store": prompt.dialect.stores_chats.then_some(false),
         "stream": true,
         "stream_options": { "include_usage": true },
     });

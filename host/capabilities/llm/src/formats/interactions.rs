@@ -44,6 +44,7 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         "tools": tools.collect::<Json>(),
         "response_format": prompt.schema.as_ref().map(|schema| json!({ "type": "text", "mime_type": "application/json", "schema": schema })),
         "generation_config": present(settings),
+        "store": false,
         "stream": true,
     });
     WireRequest {

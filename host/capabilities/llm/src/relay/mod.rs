@@ -341,7 +341,11 @@ impl Relayed {
             ));
         }
         if prompt.dialect.format == self.format.into() {
+            let forbids_storing = *at(&wire.body, "/store") == false;
             self.pass_on(wire);
+            if forbids_storing {
+                self.forbid_storing(prompt, &mut wire.body);
+            }
             if prompt.dialect.takes_betas {
                 wire.betas.clone_from(&self.betas);
             }
@@ -355,6 +359,24 @@ impl Relayed {
             GuestFormat::Gemini => "gemini",
         };
         self.losses.check(&missing, provider)
+    }
+
+    /// Keeps the conversation from the provider's store, unless the guest decides that, or continues one that is stored.
+    fn forbid_storing(&self, prompt: &Prompt, body: &mut Json) {
+        let choices = ["/store", "/conversation", "/previous_response_id"];
+        if choices.iter().any(|path| !at(&self.body, path).is_null()) {
+            return;
+        }
+        set(body, "/store", false.into());
+        // The guest sends the reasoning of this answer back, and the provider could not look it up.
+        if self.format == GuestFormat::Responses && prompt.dialect.seals_reasoning {
+            let sealed = json!("reasoning.encrypted_content");
+            let mut included = items(at(body, "/include")).to_vec();
+            if !included.contains(&sealed) {
+                included.push(sealed);
+            }
+            set(body, "/include", included.into());
+        }
     }
 
     /// Replaces the host's body by the guest's. The host keeps the choice of the model and of the limit, and reads a stream.
