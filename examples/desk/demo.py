@@ -55,12 +55,13 @@ def start_host():
     ready = process.stdout.readline()
     if not ready:
         sys.exit(f"demo: the host did not start; see {DEMO / 'host.log'}")
-    return process, json.loads(ready)["dashboard"]
+    return process
 
 
 def show_dashboard():
     """Serves the dashboard until Ctrl-C."""
-    host, link = start_host()
+    host = start_host()
+    link = manes("dashboard").strip()
     print(f"\nLook at every call in your browser, and stop with Ctrl-C:\n\n  {link}\n", flush=True)
     try:
         host.wait()
@@ -101,7 +102,7 @@ def main():
     for line in (DEMO / "files" / "0042.txt").read_text().splitlines()[-3:]:
         say("", line)
     print(f"\nThe request of the customer: {REQUEST}\n")
-    host, _ = start_host()
+    host = start_host()
     try:
         flow = json.loads(manes("emit", "desk.asked", REQUEST, "--json"))["flow"]
         question = until(lambda: json.loads(manes("answer", "--json")), "question")[0]["question"]
@@ -114,7 +115,7 @@ def main():
         host.wait()
         # It waited for the end of the flow, and its host is gone.
         approval.wait(timeout=WAIT_S)
-        host, _ = start_host()
+        host = start_host()
 
         def ended():
             view = json.loads(manes("flow", flow, "--json"))

@@ -82,8 +82,6 @@ def start_partition(cleanup: ExitStack, number: int) -> str:
     options += ["--no-dashboard"] if number else []
     host = Process(cleanup, f"partition{number}", MANES, "up", "--json", *options)
     ready = host.wait_for(host.output.read_text)
-    if ready["dashboard"]:
-        print(f"dashboard    {ready['dashboard']}")
     print(f"partition {number}  {ready['listen']} (process {host.child.pid})", flush=True)
     return str(ready["listen"]).rstrip("/")
 
@@ -107,6 +105,8 @@ def main() -> None:
         variables = {"MANES_HOME": f"{folder}/home", "MANES_LEDGER": f"{start_nats(cleanup)}/shop"}
         os.environ.update(variables)
         doors = [start_partition(cleanup, number) for number in range(2)]
+        dashboard: list[str | Path] = [MANES, "dashboard", "--manifest", "project/manes.toml"]
+        print(f"dashboard    {subprocess.check_output(dashboard, text=True, stderr=subprocess.DEVNULL).strip()}")
         exports = shlex.join(f"{name}={value}" for name, value in variables.items())
         Path("env").write_text(f'cd {shlex.quote(folder)}\nexport PATH="$PWD/bin:$PATH" {exports}\ncd project\n')
         print(ADVICE.format(settings=shlex.quote(f"{folder}/env"), doors=doors), flush=True)

@@ -15,7 +15,7 @@ fn main() {
     let program = std::env::current_exe()
         .expect("a path")
         .with_file_name("manes");
-    let mut host = Command::new(program)
+    let mut host = Command::new(&program)
         .args(["--json", "up"])
         .current_dir(project)
         .stdout(Stdio::piped())
@@ -26,8 +26,12 @@ fn main() {
     BufReader::new(output)
         .read_line(&mut ready)
         .expect("a line");
-    let ready: serde_json::Value = serde_json::from_str(&ready).expect("the host is ready");
-    let link = ready["dashboard"].as_str().expect("a dashboard");
+    let printed = Command::new(&program)
+        .arg("dashboard")
+        .current_dir(project)
+        .output();
+    let printed = String::from_utf8(printed.expect("a link").stdout).expect("a text");
+    let link = printed.trim();
     let mut browser = Browser::start().expect("this needs Chromium");
     browser.set_size(1280, 720, 2);
     browser.open(&link.replace('#', "flows?theme=light#"));

@@ -186,11 +186,10 @@ fn calls_of_models_and_tools_follow_the_conventions_for_generative_ai() {
     let denied = denied
         .and_then(|span| span.status.clone())
         .expect("the denied payment");
-    assert!(
-        denied.message.contains("does not occur in the event"),
-        "{}",
-        denied.message
-    );
+    assert!(denied.message.starts_with("denied: "), "{}", denied.message);
+    // A reason can quote the account that was denied.
+    let all = format!("{found:?}");
+    assert!(!all.contains("does not occur in the event"), "{all}");
     up.terminate();
 }
 

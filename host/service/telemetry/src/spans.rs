@@ -2,9 +2,11 @@
 //!
 //! A span's id is the beginning of a record's hash, so every export of a record gives the same span. The trace
 //! id is the id of the flow.
+//!
+//! No erasure reaches a collector, so a span has no reason of a denial or a failure. Those can quote arguments and results.
 
 use manes_engine::content::own;
-use manes_engine::recorded::bodies::{CallBody, EndBody};
+use manes_engine::recorded::bodies::CallBody;
 use manes_format::cbor::Item;
 use manes_format::ids::{Digest, FlowId};
 use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};
@@ -127,7 +129,6 @@ pub(crate) fn attempt(attempt: &AttemptRecord) -> Vec<SpanData> {
     let parent = event.map(|event| event.envelope.cause.unwrap_or(event.leaf));
     let agent = attempt.agent().to_owned();
     let status = attempt.status();
-    let message = EndBody::decode(end.body.as_deref()).message;
     let waited = event.map(|event| start.time_ns.saturating_sub(event.envelope.time_ns));
     let topic = event.and_then(|event| event.envelope.topic.clone());
     let mut attributes = vec![
@@ -155,7 +156,7 @@ pub(crate) fn attempt(attempt: &AttemptRecord) -> Vec<SpanData> {
         end_ns: end.envelope.time_ns,
         attributes,
         status: match failure {
-            Some(_) => Status::error(message),
+            Some(status) => Status::error(status.name()),
             None => Status::Ok,
         },
     })];
@@ -235,8 +236,10 @@ fn call_span(
     ];
     let id = FunctionId::parse(&function);
     let interface = id.as_ref().map(FunctionId::unversioned);
-    let stopped = body.denied.or(body.ended);
-    let stopped = stopped.map(|why| (status.map_or("", CallStatus::name).to_owned(), why));
+    let rule = envelope.rule.as_deref().unwrap_or_default();
+    let denial = body.denied.is_some().then(|| format!("denied: {rule}"));
+    let is_stopped = body.denied.is_some() || body.ended.is_some();
+    let stopped = is_stopped.then(|| status.map_or("", CallStatus::name).to_owned());
     let outcome = body
         .outcome
         .filter(|_| matches!(interface, Some(MODELS | TOOLS)));
@@ -244,7 +247,7 @@ fn call_span(
     attributes.extend(
         failure
             .as_ref()
-            .map(|(kind, _)| text("error.type", kind.clone())),
+            .map(|kind| text("error.type", kind.clone())),
     );
     let (kind, name) = match interface {
         // A result that comes from the record of an earlier attempt was no request.
@@ -278,17 +281,16 @@ fn call_span(
         end_ns: envelope.time_ns,
         attributes,
         status: match failure {
-            Some((_, reason)) => Status::error(reason),
+            Some(kind) => Status::error(denial.unwrap_or(kind)),
             None => Status::Unset,
         },
     })
 }
 
-/// The case and the text of the error that a model or tool has returned.
-fn returned_error(outcome: &[u8]) -> Option<(String, String)> {
+/// The case of the error that a model or tool has returned.
+fn returned_error(outcome: &[u8]) -> Option<String> {
     let outcome = Item::decode(outcome).ok()?.to_json();
-    let (case, reason) = outcome.get("err")?.as_object()?.iter().next()?;
-    Some((case.clone(), reason.as_str()?.to_owned()))
+    outcome.get("err")?.as_object()?.keys().next().cloned()
 }
 
 /// The name of the model at its provider, and the attributes of the call for it.
@@ -365,7 +367,7 @@ mod tests {
         let text = || Some(Box::new(Value::String("status 400".to_owned())));
         let error = Value::err(Some(Value::Variant("invalid".to_owned(), text())));
         let found = returned_error(&error.to_bytes());
-        assert_eq!(found, Some(("invalid".to_owned(), "status 400".to_owned())));
+        assert_eq!(found, Some("invalid".to_owned()));
         assert_eq!(returned_error(&Value::Result(Ok(text())).to_bytes()), None);
     }
 }

@@ -6,7 +6,6 @@ use crate::exit::CommandExit;
 use std::borrow::Cow;
 use std::fmt::Arguments;
 use std::io::{ErrorKind, Result, Write as _};
-use std::os::fd::AsFd;
 
 /// Prints a line of results to standard output, as `println!` does; see [`line()`].
 macro_rules! print_line {
@@ -90,13 +89,6 @@ pub(crate) fn note(text: Arguments<'_>) {
     // One write per message, so that output of other processes does not get into the line.
     let text = format!("{text}\n");
     let _write_error = std::io::stderr().write_all(without_controls(&text).as_bytes());
-}
-
-/// True if this output goes to the journal of systemd.
-pub(crate) fn is_system_log(output: impl AsFd) -> bool {
-    rustix::fs::fstat(output).is_ok_and(|file| {
-        std::env::var("JOURNAL_STREAM") == Ok(format!("{}:{}", file.st_dev, file.st_ino))
-    })
 }
 
 #[cfg(test)]

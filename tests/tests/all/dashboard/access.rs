@@ -150,12 +150,13 @@ fn a_link_works_once_and_its_token_ends_with_the_host() {
     let port = free_port();
     let up = desk.up_with(&["--dashboard", &port]);
     let host = host(&up);
-    let known = token(&host, &link(&up)).expect("a token");
-    assert_eq!(token(&host, &link(&up)), None, "the link was used");
+    let first = link(&up);
+    let known = token(&host, &first).expect("a token");
+    assert_eq!(token(&host, &first), None, "the link was used");
     let wrong = "http://x/#00112233445566778899aabbccddeeff";
     assert_eq!(token(&host, wrong), None);
     let printed = Cmd::manes(&desk).arg("dashboard").ok().stdout;
-    assert_ne!(printed.trim(), link(&up));
+    assert_ne!(printed.trim(), first);
     assert!(token(&host, printed.trim()).is_some());
     up.terminate();
     // With a fixed port, pages continue after a restart. The token itself is in no file.
@@ -213,4 +214,25 @@ fn a_page_sends_its_token_to_no_other_program_at_the_same_port() {
         assert!(!request.contains("bearer"), "{request}");
     }
     assert_eq!(browser.js("sessionStorage.length"), 0);
+}
+
+#[test]
+fn a_log_gets_no_link_that_signs_in() {
+    let desk = crate::models::mock::clerk(&[]);
+    let up = desk.up();
+    assert_eq!(up.ready["dashboard"], Value::Null);
+    up.terminate();
+    let running = Cmd::manes(&desk).arg("up").start();
+    let line = crate::cli::cmd::until("the address", || {
+        let log = running.errors();
+        log.lines()
+            .find(|line| line.starts_with("browser"))
+            .map(str::to_owned)
+    });
+    assert!(
+        line.contains("manes dashboard") && !line.contains('#'),
+        "{line}"
+    );
+    running.signal("TERM");
+    running.end("up, after SIGTERM");
 }

@@ -2,7 +2,7 @@
 //!
 //! Goal: a person finds out what agents did, and no page and no text of an agent can do more than show it.
 //!
-//! Method: the tests start `manes up`, open the link that it prints, and use the page like a person, with keys and
+//! Method: the tests start `manes up`, open a link to it, and use the page like a person, with keys and
 //! clicks. Without Chromium they are skipped.
 
 mod access;
@@ -16,9 +16,10 @@ use manes_tests::Browser;
 use serde_json::json;
 use std::net::TcpListener;
 
-/// The link that a new host prints.
+/// A new link, as `manes dashboard` gets it.
 fn link(up: &Up) -> String {
-    up.ready["dashboard"].as_str().expect("a link").to_owned()
+    let reply = crate::waiting::reply_to(&up.control, "/v1/dashboard/links", &json!({}));
+    reply["link"].as_str().expect("a link").to_owned()
 }
 
 /// The address of the dashboard, without the code of a link.

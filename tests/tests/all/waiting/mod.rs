@@ -59,8 +59,8 @@ fn prompt(request: &Request) -> &str {
         .unwrap_or_default()
 }
 
-/// Sends a request to the API, which is faster than a command. Returns the flow of the reply.
-fn post(socket: &std::path::Path, path: &str, body: &Value) -> String {
+/// Sends a request to the API, which is faster than a command.
+pub(crate) fn reply_to(socket: &std::path::Path, path: &str, body: &Value) -> Value {
     let (mut socket, body) = (UnixStream::connect(socket).unwrap(), body.to_string());
     let head = format!("POST {path} HTTP/1.1\r\nhost: manes\r\nconnection: close");
     write!(
@@ -71,10 +71,15 @@ fn post(socket: &std::path::Path, path: &str, body: &Value) -> String {
     .unwrap();
     let mut response = String::new();
     socket.read_to_string(&mut response).unwrap();
-    let reply: Value = serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
+    serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
+}
+
+/// The same for a request whose reply has a flow, which it returns.
+fn post(socket: &std::path::Path, path: &str, body: &Value) -> String {
+    let reply = reply_to(socket, path, body);
     reply["flow"]
         .as_str()
-        .unwrap_or_else(|| panic!("{response}"))
+        .unwrap_or_else(|| panic!("{reply}"))
         .to_owned()
 }
 

@@ -6,7 +6,7 @@ use crate::observers::ObserverLinks;
 use crate::output::{self, print_note};
 use crate::{paths, render};
 use manes_runtime::host::Host;
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::path::Path;
 
 /// Prints the agents and capabilities of the host. The inner result is an error of standard output.
@@ -23,7 +23,7 @@ pub(super) async fn announce(
         let dashboard = links
             .dashboard
             .as_ref()
-            .filter(|_| !output::is_system_log(io::stdout()));
+            .filter(|_| io::stdout().is_terminal());
         let shape = serde_json::json!({
             "ledger": ledger,
             "control": control,
@@ -69,11 +69,12 @@ pub(super) async fn announce(
         print_note!("metrics  {metrics}");
     }
     match &links.dashboard {
-        // Other users can read the system log, and the link would sign them in.
-        Some(_) if output::is_system_log(io::stderr()) => {
-            print_note!("browser  `manes dashboard` prints a link")
+        Some(link) if io::stderr().is_terminal() => print_note!("browser  {link}"),
+        // Other people can read a log, and the code in the link would sign them in.
+        Some(link) => {
+            let address = link.split('#').next().unwrap_or_default();
+            print_note!("browser  {address}  `manes dashboard` prints a link that signs in");
         }
-        Some(dashboard) => print_note!("browser  {dashboard}"),
         None => {}
     }
     print_note!("ready    stop with Ctrl-C");
