@@ -11,7 +11,7 @@ const MANIFEST: &str = r#"
 results = ["clerk.done"]
 [role.clerk]
 prompt = "You are a clerk."
-memory = true
+memory = "shared"
 examples = [{ event = "Hello", answer = "Good day" }]
 [model.default]
 uses = "script:model.toml"

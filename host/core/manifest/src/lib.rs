@@ -34,8 +34,11 @@ mod place;
 pub mod processes;
 mod program;
 mod project;
+mod reach;
 mod read;
 mod recorded;
+mod remembering;
+mod retention;
 mod role;
 mod rules;
 mod schema;
@@ -56,7 +59,7 @@ mod workspace;
 pub use agent::{AgentSection, CONCURRENCY_DEFAULT};
 pub use builtin::{BuiltinCapabilities, EmbeddingModels};
 pub use capability::CapabilitySection;
-pub use chat::ChatSection;
+pub use chat::{Answerers, ChatSection};
 pub use check::values::check_name;
 pub use code::CodeSection;
 pub use component::{
@@ -85,7 +88,8 @@ pub use program::setting::only_loading;
 pub use program::setting::{Kept, PROGRAM_SETTING};
 pub use project::{Project, SCRIPT, TOOLS_FILE};
 pub use read::ManifestError;
-pub use role::{RoleExample, RoleSection};
+pub use retention::ThreadRetention;
+pub use role::{RoleExample, RoleMemory, RoleSection};
 pub use rules::RuleProblem;
 pub use schema::SCHEMA;
 pub use services::{ExposeSection, MCP_CONCURRENCY_DEFAULT, McpAsk, McpSection, ScheduleSection};
@@ -132,10 +136,10 @@ pub struct Manifest {
     #[schemars(with = "Option<String>", extend("examples" = ["30d"]))]
     pub retain: Option<std::time::Duration>,
     /// How long a thread stays after its last turn. `manes up` then [erases](retention.md#threads) its memory and the content of
-    /// its flows for good. Without this key, the memory of threads stays, also with `retain`.
+    /// its flows for good. With `"never"`, threads stay. That is the default, but `retain` needs this key if agents keep threads.
     #[serde(deserialize_with = "times::retain_threads")]
     #[schemars(with = "Option<String>", extend("examples" = ["90d"]))]
-    pub retain_threads: Option<std::time::Duration>,
+    pub retain_threads: Option<ThreadRetention>,
     /// How long an event [waits out an outage](recovery.md#outages) of a model or a service before it becomes a dead letter. With
     /// `"off"`, it gets only the `attempts` of its agent, which take about two minutes. The key does not apply to an agent with `attempts = 1`.
     #[serde(
@@ -269,6 +273,8 @@ pub struct Manifest {
     /// The manifest before it was divided.
     #[serde(skip)]
     whole: Option<Arc<Self>>,
+    #[serde(skip)]
+    needs_of_users: remembering::KnownNeeds,
     /// The original text.
     #[serde(skip)]
     text: String,
@@ -313,6 +319,7 @@ impl Manifest {
     /// Replaces the section `name` with the section of another manifest. Its paths still refer to
     /// the same files.
     pub fn adopt(&mut self, other: &Self, name: &str) {
+        self.needs_of_users = remembering::KnownNeeds::default();
         self.agent.remove(name);
         self.capability.remove(name);
         if let Some(earlier) = self.given.remove(name) {

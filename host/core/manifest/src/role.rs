@@ -20,6 +20,34 @@ use toml::de::{DeTable, DeValue};
 
 /// One turn may have half of this size, and has to fit into one entry of the memory.
 const HISTORY_KIB_MAX: u32 = 256;
+/// The setting of a role that remembers. Only the host reads its value.
+pub(crate) const MEMORY_SETTING: &str = "memory";
+/// Its value unless the memory is shared.
+pub(crate) const PER_USER: &str = "true";
+
+/// What a role remembers across threads.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "Json")]
+pub enum RoleMemory {
+    #[default]
+    Off,
+    PerUser,
+    /// Each user has their own memory, and all events without a user have one together.
+    Shared,
+}
+
+impl TryFrom<Json> for RoleMemory {
+    type Error = &'static str;
+
+    fn try_from(written: Json) -> Result<Self, Self::Error> {
+        match written {
+            Json::Bool(false) => Ok(Self::Off),
+            Json::Bool(true) => Ok(Self::PerUser),
+            Json::String(text) if text == "shared" => Ok(Self::Shared),
+            _ => Err("the `memory` of a role is true, false or \"shared\""),
+        }
+    }
+}
 
 /// `[role.NAME]`.
 #[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
@@ -56,9 +84,10 @@ pub struct RoleSection {
     #[schemars(extend("examples" = [[{ "event": "The parcel came back.", "answer": { "ok": true, "why": "It was returned." } }]]))]
     pub examples: Vec<RoleExample>,
     /// True if the role remembers its questions and answers. The model sees the last ones, and a summary of the others.
-    /// Each [user](users.md) has a memory of their own. All events without a user share one.
+    /// Each [user](users.md) has a memory of their own. A client's event without a user is refused, unless `"shared"` gives all such events one memory.
     #[serde(default)]
-    pub memory: bool,
+    #[schemars(with = "Json", extend("default" = false, "anyOf" = [{ "type": "boolean" }, { "const": "shared" }]))]
+    pub memory: RoleMemory,
     /// The maximum size of the earlier turns of a thread that the model sees, in KiB. With 0, the role keeps no turns.
     #[serde(default = "default_history")]
     #[schemars(range(max = HISTORY_KIB_MAX))]
@@ -126,8 +155,13 @@ impl RoleSection {
             config.push(("topics", "true".to_owned()));
         }
         let mut memory = Vec::new();
-        if self.memory {
-            config.push(("memory", "true".to_owned()));
+        let kind = match self.memory {
+            RoleMemory::Off => None,
+            RoleMemory::PerUser => Some(PER_USER),
+            RoleMemory::Shared => Some("shared"),
+        };
+        if let Some(kind) = kind {
+            config.push((MEMORY_SETTING, kind.to_owned()));
             memory.extend(["agent/*".to_owned(), format!("user/roles/{name}/*")]);
         }
         match self.answers_max {

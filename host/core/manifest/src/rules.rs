@@ -1,5 +1,6 @@
 //! Reviews the rules of a manifest, and compares them with those of another one.
 
+use crate::retention::RETAIN;
 use crate::void_limits::STRICT_RULES;
 use crate::{CapabilitySection, Manifest, SecretSection, place};
 use manes_engine::content::own;
@@ -36,7 +37,7 @@ impl RuleProblem {
         let uses = |server: &str| may_use_server(&section.tools, server);
         let Problem { key, rule, .. } = &self.problem;
         match (&*self.kind, *key) {
-            ("schedule", _) | (_, STRICT_RULES) => false,
+            ("schedule", _) | (_, STRICT_RULES | RETAIN) => false,
             ("model", _) => section.models.iter().any(|own| own.matches(&self.name)),
             ("" | "flow", RESTRICT) if let Ok(line) = rule.parse::<Restriction>() => {
                 let server = line.tool().and_then(|tool| tool.split('/').next());
@@ -129,6 +130,8 @@ impl Manifest {
             .chain(shared)
             .chain(budgets)
             .chain(self.idle_lines(catalog))
+            .chain(self.undecided_threads())
+            .chain(self.webhooks_without_users())
             .flat_map(|(kind, name, problems)| {
                 problems.into_iter().map(|problem| RuleProblem {
                     kind: kind.to_owned(),

@@ -1,5 +1,6 @@
 //! The keys whose values are times.
 
+use crate::ThreadRetention;
 use serde::de::Error as _;
 use serde::{Deserialize as _, Deserializer};
 use std::time::Duration;
@@ -10,8 +11,13 @@ pub(crate) fn retain<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, 
     parse(deserializer, "\"30d\"; without `retain`, nothing is erased")
 }
 
-pub(crate) fn retain_threads<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
-    parse(deserializer, "\"90d\"; without this key, threads stay")
+pub(crate) fn retain_threads<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<ThreadRetention>, D::Error> {
+    match &*String::deserialize(deserializer)? {
+        "never" => Ok(Some(ThreadRetention::Unlimited)),
+        text => Ok(time::<D>(text, "\"90d\", or \"never\"")?.map(ThreadRetention::Idle)),
+    }
 }
 
 pub(crate) fn retry_for<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {

@@ -20,7 +20,7 @@ pub(crate) const STRICT_RULES: &str = "strict_rules";
 /// The kind and the name of a section, with its problems. Both are empty at the top of the manifest.
 pub(crate) type Placed<'a> = (&'a str, &'a str, Vec<Problem>);
 
-fn problem(
+pub(crate) fn problem(
     kind: ProblemKind,
     (key, rule): (&'static str, impl ToString),
     fault: impl Into<String>,

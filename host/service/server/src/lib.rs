@@ -9,6 +9,7 @@
 //! [`Principal`].
 
 mod absence;
+mod answers;
 mod connection;
 mod dashboard;
 mod departure;

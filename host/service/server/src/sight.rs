@@ -1,9 +1,8 @@
 //! What a client sees inside a flow that it may see. Every route that shows a flow to a token passes it through here.
 
+use crate::answers::{self, ChatView};
 use manes_api::{ApiError, DeadLetter, ErrorCode, FlowView, QuestionView, RunEvent};
 use manes_api::{FlowSummary, FlowWait};
-use manes_ledger::Entry;
-use manes_policy::topic::Pattern;
 use manes_policy::wildcard::matches_text;
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query::FlowRecord;
@@ -32,14 +31,16 @@ impl Sight {
         matches!(self, Self::Customer(_))
     }
 
-    /// True if the client may read the text of this agent's model before the flow has a result.
-    pub(crate) fn has_text_of(&self, agent: &str) -> bool {
+    /// What this client sees of a topic in a chat protocol.
+    pub(crate) fn of_chat(&self, manifest: Arc<Manifest>, topic: &str) -> ChatView {
+        ChatView::new(manifest, topic, self.is_customer())
+    }
+
+    /// The same for a chat token, which sees no more in any other protocol.
+    pub(crate) fn of_customer(&self, topic: &str) -> Option<ChatView> {
         match self {
-            Self::Customer(manifest) => match manifest.chat.answered_by.as_slice() {
-                [] => answers_alone(manifest, agent),
-                named => is_listed(named, agent),
-            },
-            Self::All | Self::Application(_) => true,
+            Self::Customer(manifest) => Some(self.of_chat(manifest.clone(), topic)),
+            Self::All | Self::Application(_) => None,
         }
     }
 
@@ -53,54 +54,9 @@ impl Sight {
 
     /// Decides which events of a flow are its answer. The result of an agent that only listens to a chat is none.
     pub(crate) fn choose_answers(&self, flow: &mut FlowRecord) {
-        let Self::Customer(manifest) = self else {
-            return;
-        };
-        let topic = flow
-            .events
-            .first()
-            .and_then(|root| root.envelope.topic.as_deref());
-        let addressed = topic.filter(|topic| {
-            manifest.agent.get(*topic).is_some_and(|agent| {
-                agent
-                    .subscribe
-                    .iter()
-                    .any(|pattern| pattern.as_str() == *topic)
-            })
-        });
-        let is_answer = |event: &&Entry| {
-            let Some(agent) = event
-                .envelope
-                .principal
-                .as_deref()
-                .and_then(|name| name.strip_prefix("agent/"))
-            else {
-                return false;
-            };
-            let is_result = flow.answers.contains(&event.leaf);
-            match manifest.chat.answered_by.as_slice() {
-                [] => {
-                    is_result
-                        && (event.envelope.hops != Some(1)
-                            || addressed.is_none_or(|name| name == agent))
-                }
-                named => {
-                    let is_done = event
-                        .envelope
-                        .topic
-                        .as_ref()
-                        .is_some_and(|topic| topic.ends_with(".done"));
-                    is_listed(named, agent)
-                        && (is_result || (is_done && event.envelope.task.is_none()))
-                }
-            }
-        };
-        flow.answers = flow
-            .events
-            .iter()
-            .filter(is_answer)
-            .map(|event| event.leaf)
-            .collect();
+        if let Self::Customer(manifest) = self {
+            answers::choose(manifest, &manifest.chat.answered_by, flow);
+        }
     }
 
     /// Narrows an event of a run. Returns false if the client does not get it.
@@ -110,7 +66,9 @@ impl Sight {
         };
         match event {
             RunEvent::Start { .. } | RunEvent::Message { .. } | RunEvent::Withdraw { .. } => {}
-            RunEvent::Text { agent, reply, .. } => return *reply && self.has_text_of(agent),
+            RunEvent::Text { agent, reply, .. } => {
+                return *reply && answers::has_text_of(manifest, &manifest.chat.answered_by, agent);
+            }
             RunEvent::Tool {
                 name,
                 status,
@@ -260,20 +218,4 @@ fn hide_arguments(question: &mut QuestionView) {
 
 fn is_listed(patterns: &[String], name: &str) -> bool {
     patterns.iter().any(|pattern| matches_text(pattern, name))
-}
-
-/// True if no other agent takes the events of this one, or the same events. Otherwise its text may be a note for another agent.
-fn answers_alone(manifest: &Manifest, name: &str) -> bool {
-    let Some(agent) = manifest.agent.get(name) else {
-        return false;
-    };
-    let published = agent.publish.iter().map(|grant| grant.topic());
-    let overlaps = |other: &Pattern| {
-        published
-            .clone()
-            .chain(&agent.subscribe)
-            .any(|own| own.covers(other) || other.covers(own))
-    };
-    let mut others = manifest.agent.iter().filter(|(other, _)| *other != name);
-    !others.any(|(_, other)| other.subscribe.iter().any(overlaps))
 }

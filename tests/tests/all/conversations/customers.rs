@@ -2,6 +2,7 @@
 
 use super::shop::{Shop, counts, messages};
 use crate::cli::cmd::until;
+use crate::cli::desk::Desk;
 use crate::front_door::{client, start};
 use crate::models::mock::{Mock, Reply, clerk};
 use crate::users::manes;
@@ -113,6 +114,8 @@ fn no_route_shows_a_customer_anything_internal() {
         answer = { sum = "number" }
         [workflow.team]
         steps = [{ do = "judge" }, { do = "shop/note", with = ["judge"] }, { do = "people/CANARY", with = ["judge"] }, { do = "clerk", with = "event" }]
+        [chat]
+        answered_by = ["team", "second", "broken", "shaped"]
         [people.CANARY]"#;
     let desk = clerk(&[agents, &model.section(""), &shop.server("shop")]);
     let (up, _) = start(&desk);
@@ -263,5 +266,62 @@ fn the_result_of_an_agent_that_listens_is_no_answer() {
         for seen in streams.into_iter().chain([everything(&ada, &ada, "clerk")]) {
             assert!(seen.contains("Hello") && !seen.contains("CANARY"), "{seen}");
         }
+    }
+}
+
+/// A host on which `checker` subscribes to the answers of `clerk`. Only the one that `speaker` names says nothing internal.
+fn checked_clerk(speaker: &'static str, more: &str) -> (Mock, Desk) {
+    let model = Mock::new(move |request| {
+        let is_checker = request.text.contains("Check.");
+        Reply::say(if is_checker == (speaker == "checker") {
+            "Hello"
+        } else {
+            "CANARY"
+        })
+    });
+    let checker = "[role.checker]\nprompt = \"Check.\"\nsubscribe = [\"clerk.done\"]";
+    let desk = clerk(&[checker, more, &model.section("")]);
+    (model, desk)
+}
+
+#[test]
+fn no_token_can_chat_while_it_is_unclear_which_agent_answers() {
+    let (model, desk) = checked_clerk("clerk", "");
+    let (up, app) = start(&desk);
+    let ada = client(&desk, &up, "page --chat --topics clerk --users ada");
+    // An application may still follow the whole flow on the first route, which is no chat.
+    for (token, skipped) in [(&ada, 0), (&app, 1)] {
+        for (path, body) in submissions("clerk", "hi").into_iter().skip(skipped) {
+            let refusal = token.post(&path, &body).text();
+            assert!(refusal.contains("answered_by"), "{path}: {refusal}");
+            assert_eq!(refusal.contains("checker"), skipped == 1, "{refusal}");
+        }
+    }
+    assert!(model.requests().is_empty());
+    manes(&desk, "run clerk hi").ok();
+}
+
+#[test]
+fn every_token_chats_only_with_the_answering_agent() {
+    for speaker in ["clerk", "checker"] {
+        let more =
+            format!("[role.other]\nprompt = \"Help.\"\n[chat]\nanswered_by = [\"{speaker}\"]");
+        let (_model, desk) = checked_clerk(speaker, &more);
+        let (up, app) = start(&desk);
+        let reader = client(&desk, &up, "reader --read --topics clerk");
+        for token in [&app, &reader] {
+            let chats = submissions("clerk", "hi").into_iter().skip(1);
+            let mut seen =
+                Vec::from_iter(chats.map(|(path, body)| token.post(&path, &body).text()));
+            seen.push(token.get("/v1/use-chat/clerk/u-clerk").text());
+            seen.push(token.get("/v1/langgraph/threads/clerk/state").text());
+            for seen in seen {
+                assert!(seen.contains("Hello") && !seen.contains("CANARY"), "{seen}");
+            }
+        }
+        // `answered_by` does not silence an agent that has nothing to do with those that it names.
+        let request = json!({ "model": "other", "messages": messages(&["hi"]) });
+        let answer = app.post("/v1/chat/completions", &request).json(200);
+        assert_ne!(answer["choices"][0]["message"]["content"], "");
     }
 }

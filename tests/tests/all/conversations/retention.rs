@@ -126,20 +126,21 @@ fn entries_outside_of_the_thread_stay_also_after_a_rebuild() {
 }
 
 #[test]
-fn with_retain_alone_threads_stay_and_the_host_says_so() {
+fn retain_needs_a_decision_about_threads_and_never_keeps_them() {
     let model = Mock::new(|_| Reply::say("ok"));
     let desk = clerk(&[&model.section("")]);
     set(&desk, "retain = \"1s\"");
-    let up = desk.up();
-    until("the warning", || {
-        up.errors().contains("threads stay").then_some(())
-    });
+    let cures = ["retain_threads = \"1s\"", "retain_threads = \"never\""];
+    manes(&desk, "run clerk hello --thread one").refuses(2, &cures);
+    set(&desk, cures[1]);
+    let _up = desk.up();
     manes(&desk, "run clerk first-words --thread one").ok();
     manes(&desk, "run clerk canary42").ok();
     leaves_disk(&desk, "canary42");
     manes(&desk, "run clerk again --thread one").ok();
     assert!(model.requests().pop().unwrap().text.contains("first-words"));
-    set(&desk, "retain_threads = \"1s\"");
+    let manifest = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&manifest.replace(cures[1], cures[0]));
     manes(&desk, "apply").ok();
     leaves_disk(&desk, "first-words");
 }

@@ -130,3 +130,31 @@ fn the_user_of_a_proxy_counts_on_every_route() {
     as_bob("POST /v1/events", &run("as ada").to_string()).json(201);
     assert_eq!(listed(&desk, "flows", "user"), ["ada", "bob"]);
 }
+
+#[test]
+fn a_role_that_remembers_refuses_every_event_without_a_user() {
+    let model = Mock::new(|_| Reply::say("ok"));
+    let team = "[workflow.team]\nsteps = [{ do = \"clerk\" }]";
+    let desk = clerk(&["memory = true", team, &model.section("")]);
+    let cures = ["--user", "memory = \"shared\""];
+    manes(&desk, "run clerk locker-7419").refuses(2, &cures);
+    let (_up, app) = start(&desk);
+    for topic in ["clerk", "team"] {
+        let run = json!({ "topic": topic, "data": "locker-7419" });
+        let chat =
+            json!({ "model": topic, "messages": [{ "role": "user", "content": "locker-7419" }] });
+        for (path, request) in [("/v1/runs", run), ("/v1/chat/completions", chat)] {
+            let refusal = app.post(path, &request).json(400).to_string();
+            assert!(refusal.contains("needs a user"), "{refusal}");
+        }
+    }
+    assert!(model.requests().is_empty());
+    manes(&desk, "run team hi --user ada").ok();
+    let manifest = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&manifest.replace("memory = true", cures[1]));
+    manes(&desk, "apply").ok();
+    for text in ["locker-7419", "again"] {
+        manes(&desk, &format!("run clerk {text}")).ok();
+    }
+    assert!(model.requests().pop().unwrap().text.contains("locker-7419"));
+}

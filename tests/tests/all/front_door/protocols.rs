@@ -306,34 +306,6 @@ fn a_chat_gets_no_reasoning_and_its_answer_once() {
 }
 
 #[test]
-fn a_reply_is_withdrawn_unless_the_result_has_it() {
-    for (result, after_reply) in [
-        ("final", "[The text above is withdrawn.]\n\nfinal"),
-        ("draft\nRegards", "Regards"),
-        (r#"{"answer":"draft"}"#, r#"{"answer":"draft"}"#),
-    ] {
-        let model = Mock::new(move |request| {
-            Reply::say(if request.text.contains("Edit.") {
-                result
-            } else {
-                "draft"
-            })
-        });
-        let desk = clerk(&[
-            "[role.editor]\nprompt = \"Edit.\"\nsubscribe = [\"clerk.done\"]",
-            &model.section(""),
-        ]);
-        let (_up, app) = start(&desk);
-        let whole = app.post(PATH, &chat("hi", false)).json(200);
-        assert_eq!(whole["choices"][0]["message"]["content"], result);
-        assert_eq!(
-            content(app.post(PATH, &chat("hi", true))),
-            format!("draft\n\n{after_reply}")
-        );
-    }
-}
-
-#[test]
 fn a_script_begins_again_at_each_message_of_a_chat() {
     let desk = clerk(&["[model.default]\nuses = \"script:model.toml\""]);
     std::fs::write(desk.folder().join("model.toml"), "[[reply]]\ntext = \"ok\"").unwrap();

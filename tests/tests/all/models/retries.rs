@@ -85,7 +85,7 @@ fn a_role_with_a_memory_sends_each_mail_once_although_no_summary_succeeds_at_fir
     let tools = Mock::obliging(&["send"]);
     let workflow = "[workflow.greet]\nsteps = [{ do = \"clerk\", each = \"event.people\" }]";
     let desk = clerk(&[
-        "memory = true\ntools = [\"x/*\"]",
+        "memory = 'shared'\ntools = [\"x/*\"]",
         workflow,
         &model.section(""),
         &tools.server("x"),

@@ -316,7 +316,10 @@ fn retain_erases_old_flows_in_both_kinds_of_ledger() {
     Cmd::manes(&desk)
         .arg("up")
         .refuses(2, &["a second or more"]);
-    desk.write_manifest(&format!("retain = \"1s\"\n{}", manifest("")));
+    desk.write_manifest(&format!(
+        "retain = \"1s\"\nretain_threads = \"never\"\n{}",
+        manifest("")
+    ));
     let folders = [desk.ledger(), desk.home(), server.store()];
     for ledger in [
         desk.ledger().display().to_string(),

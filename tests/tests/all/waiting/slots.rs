@@ -115,7 +115,7 @@ fn with_a_full_memory_the_host_says_why_it_waits_and_finishes_everything() {
 fn a_role_with_a_memory_has_few_attempts_that_could_write_its_summary() {
     let released = Counter::default();
     let model = holding(&released);
-    let desk = clerk(&["memory = true", &model.section("")]);
+    let desk = clerk(&["memory = 'shared'", &model.section("")]);
     let up = desk.up();
     for thread in 0..10 {
         submit(

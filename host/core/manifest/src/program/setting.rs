@@ -76,6 +76,22 @@ pub fn only_loading(config: &BTreeMap<String, String>) -> Option<BTreeMap<String
     Some(config)
 }
 
+impl AgentSection {
+    /// True if events without a user would share this program's store, and no `store` says so. A grant for `agent/*` alone gives
+    /// no user a store, and shares the agent's memory as it does for any component.
+    pub(crate) fn has_store_per_user(&self) -> bool {
+        let text = self.config.get(PROGRAM_SETTING);
+        let setting = text.and_then(|text| serde_json::from_str::<ProgramSetting>(text).ok());
+        let mut rules = self.memory.iter();
+        setting.is_some_and(|setting| {
+            setting.store.is_some()
+                && setting.store != setting.user_store
+                && (setting.user_store.is_some()
+                    || rules.any(|rule| rule.name().starts_with(AGENT_STORE)))
+        })
+    }
+}
+
 impl ProgramSetting {
     /// Checks the keys of the agent `name`. `config` is that key as it was written, and `embedder` is its model for embeddings.
     pub(super) fn new(

@@ -181,7 +181,7 @@ pub enum HostError {
     },
     #[error("{0}")]
     Answer(String),
-    /// The name of a user or thread is invalid.
+    /// The name of a user or thread is invalid or missing.
     #[error("{0}")]
     Name(String),
     /// A token cannot be created or revoked.

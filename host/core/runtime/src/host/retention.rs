@@ -2,7 +2,7 @@
 
 use crate::host::compaction::{Compaction, compact};
 use crate::host::{Host, HostError};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, RoleMemory, ThreadRetention};
 use manes_ledger::{Ledger, RecordQuery, Tag, remove_unnamed_blobs};
 use manes_memory::{Memory, MemoryError};
 use manes_system::System;
@@ -35,7 +35,10 @@ impl Retained {
     const fn period(self, manifest: &Manifest) -> Option<Duration> {
         match self {
             Self::Flows => manifest.retain,
-            Self::Threads => manifest.retain_threads,
+            Self::Threads => match manifest.retain_threads {
+                Some(ThreadRetention::Idle(period)) => Some(period),
+                Some(ThreadRetention::Unlimited) | None => None,
+            },
         }
     }
 
@@ -104,28 +107,38 @@ async fn finish_interrupted(host: &Arc<Host>) {
     }
 }
 
-/// Says so whenever the manifest begins to have a `retain` that does not hold for threads.
+/// Says so whenever the manifest begins to keep or to erase more than its `retain` suggests.
 async fn warn_of_surprises(host: &Host) {
-    let mut last = None;
+    let mut last = Vec::new();
     loop {
-        let surprise = surprise(&host.manifest());
-        if let Some(text) = surprise.filter(|_| surprise != last) {
+        let found = surprises(&host.manifest());
+        for text in found.iter().filter(|text| !last.contains(*text)) {
             tracing::warn!("{text}");
         }
-        last = surprise;
+        last = found;
         sleep(CHECK_INTERVAL).await;
     }
 }
 
-fn surprise(manifest: &Manifest) -> Option<&'static str> {
-    match (manifest.retain?, manifest.retain_threads) {
-        (_, None) => Some(
+fn surprises(manifest: &Manifest) -> Vec<&'static str> {
+    let Some(flows) = manifest.retain else {
+        return Vec::new();
+    };
+    let of_threads = match manifest.retain_threads {
+        // A version that was deployed before the key was demanded can still lack it.
+        None => Some(
             "`retain` erases flows, but threads stay in the memory with their messages; `retain_threads` erases idle threads",
         ),
-        (flows, Some(threads)) => (threads < flows).then_some(
+        Some(ThreadRetention::Idle(threads)) if threads < flows => Some(
             "`retain_threads` is shorter than `retain`, and also erases the flows of idle threads",
         ),
-    }
+        Some(_) => None,
+    };
+    let mut roles = manifest.role.values();
+    let of_roles = roles.any(|role| role.memory != RoleMemory::Off).then_some(
+        "neither `retain` nor `retain_threads` erases the questions and answers that a role with `memory` remembers; `manes forget` and `manes memory remove` do",
+    );
+    of_threads.into_iter().chain(of_roles).collect()
 }
 
 async fn repeat(retained: Retained, host: &Arc<Host>, folder: &Path, turn: &Mutex<()>) {

@@ -398,8 +398,8 @@ impl Host {
         urgency: Urgency,
     ) -> Result<SubmissionReceipt, HostError> {
         match self.check(&submission).await {
-            // A repeated event needs no place in a queue.
-            Err(HostError::Busy { .. })
+            // A repeated event needs no place in a queue, and may be older than the demand for a user.
+            Err(HostError::Busy { .. } | HostError::Name(_))
                 if super::submissions::is_recorded(&self.context, &submission).await? => {}
             checked => checked?,
         }
@@ -471,6 +471,7 @@ impl Host {
                     topic: submission.topic.clone(),
                     why: error.to_string(),
                 })?;
+        self.check_has_user(submission, &topic)?;
         let bytes = submission.content.data.len();
         if bytes > EVENT_BYTES_MAX {
             return Err(HostError::EventSize { bytes });

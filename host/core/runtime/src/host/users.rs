@@ -4,12 +4,15 @@
 //! key is in a body and not in the key store, so backups and other hosts have it, and it is erased with the user.
 //! The memory's SQLite file finds it by the name.
 
-use super::{Host, HostError};
+use super::{Host, HostError, Submission};
 use crate::activation::HostContext;
-use manes_engine::content::event::{Audience, EventContent, Named, THREAD, USER};
+use manes_engine::content::event::{
+    Audience, EventContent, Named, RECIPIENT, THREAD, USER, WEBHOOK,
+};
 use manes_format::ids::{UserId, UserKey};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_memory::{MemoryError, User};
+use manes_policy::topic::Topic;
 use std::collections::BTreeMap;
 
 /// The longest name of a user. Each event of their flows repeats it.
@@ -94,6 +97,25 @@ pub(super) async fn find_or_add(context: &HostContext, name: &str) -> Result<Use
 }
 
 impl Host {
+    /// Refuses an event that would share a memory with those of other clients. Schedules are the project's own, and the check of the
+    /// manifest covers webhooks, whose senders may not repeat a delivery.
+    pub(super) fn check_has_user(
+        &self,
+        submission: &Submission,
+        topic: &Topic,
+    ) -> Result<(), HostError> {
+        let (names, submitter) = (&submission.content.extensions, &submission.submitter);
+        if names.contains_key(USER)
+            || submitter.starts_with("schedule/")
+            || submitter.starts_with(WEBHOOK)
+        {
+            return Ok(());
+        }
+        let to = names.get(RECIPIENT).map(String::as_str);
+        let why = self.manifest().why_user_is_needed(topic, to);
+        why.map_or(Ok(()), |why| Err(HostError::Name(why)))
+    }
+
     /// Fails if the user was forgotten.
     pub(super) async fn check_user(&self, user: UserId) -> Result<(), MemoryError> {
         self.memory().entries().await?.check_user(user)

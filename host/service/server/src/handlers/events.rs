@@ -130,7 +130,8 @@ pub(crate) async fn check(
             .is_some_and(|agent| agent.function.is_some())
     };
     let (is_customer, has_program) = (client.sight.is_customer(), agents.iter().any(is_program));
-    if is_customer {
+    if let Some(view) = client.sight.of_customer(&request.topic) {
+        view.check(&request.topic)?;
         client.check("choose the agent for an event", |_| request.to.is_none())?;
         // An object would become the state of a graph, or the arguments of a function.
         let is_text = || serde_json::from_str::<String>(&request.data).is_ok();

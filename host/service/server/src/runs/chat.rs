@@ -142,6 +142,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_reply_is_withdrawn_unless_the_result_has_it() {
+        for (text, is_withdrawn, added) in [
+            ("final", true, "final"),
+            ("draft\nRegards", false, "Regards"),
+            (r#"{"answer":"draft"}"#, false, r#"{"answer":"draft"}"#),
+        ] {
+            let end = RunEnd {
+                text: text.to_owned(),
+                ..RunEnd::default()
+            };
+            let events = result(Some((7, "draft")), &end);
+            assert_eq!(matches!(events[0], RunEvent::Withdraw { .. }), is_withdrawn);
+            let is_added =
+                |event: &RunEvent| matches!(event, RunEvent::Text { text, .. } if text == added);
+            assert!(events.iter().any(is_added), "{events:?}");
+        }
+    }
+
+    #[test]
     fn a_result_is_not_shown_twice_if_its_message_also_calls_a_tool() {
         for (result, expected) in [
             ("It is booked.", "It is booked."),

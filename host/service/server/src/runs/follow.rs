@@ -1,5 +1,6 @@
 //! Follows one flow to its end. All protocols are views of this stream.
 
+use crate::answers::ChatView;
 use crate::departure::client_left;
 use crate::error::RouteError;
 use crate::handlers::events::Submitted;
@@ -52,6 +53,8 @@ impl Part {
 pub(super) struct Run {
     state: HostState,
     client: Principal,
+    /// Present in a chat protocol.
+    chat: Option<ChatView>,
     receipt: SubmissionReceipt,
     known: Option<Subscriptions>,
     progress: FlowProgress,
@@ -94,6 +97,7 @@ impl Run {
                     pending::<()>().await;
                 }
             }),
+            chat: None,
             has_ended: false,
             is_behind: true,
             stops_for_people: false,
@@ -107,6 +111,12 @@ impl Run {
             receipt,
             known,
         }
+    }
+
+    /// Shows only what is meant for the person who has asked.
+    pub(super) fn in_chat(mut self, view: Option<ChatView>) -> Self {
+        self.chat = view;
+        self
     }
 
     /// For clients that cannot wait for days.
@@ -162,7 +172,10 @@ impl Run {
         self.cancels &= !Part::is_last(&part);
         let sight = &self.client.sight;
         if let Ok(Part::Events(events)) = &mut part {
-            events.retain_mut(|(_, event)| sight.event(event));
+            let chat = self.chat.as_ref();
+            events.retain_mut(|(_, event)| {
+                sight.event(event) && chat.is_none_or(|chat| chat.shows(event))
+            });
             for (_, event) in events {
                 match event {
                     RunEvent::Approval {
@@ -299,7 +312,7 @@ impl Run {
 
     async fn end(&mut self) -> Result<RunEnd, RouteError> {
         let SubmissionReceipt { flow, index, .. } = self.receipt;
-        let sight = self.client.sight.clone();
+        let (sight, chat) = (self.client.sight.clone(), self.chat.clone());
         let (known, tokens, has_ended) =
             (self.known.take(), self.progress.tokens(), self.has_ended);
         let read = move |ledger: &Arc<dyn Ledger>| {
@@ -307,7 +320,12 @@ impl Run {
                 Some(known) => query::gather_from(ledger, flow, index, known)?,
                 None => query::gather(ledger, flow)?,
             };
-            sight.choose_answers(&mut record);
+            let topic = record
+                .events
+                .first()
+                .and_then(|root| root.envelope.topic.clone());
+            let chat = chat.or_else(|| sight.of_customer(topic.as_deref()?));
+            let doubt = chat.and_then(|chat| chat.choose(&mut record));
             if record.open && !has_ended {
                 let message = format!(
                     "{}; the next host continues the flow {flow}",
@@ -315,7 +333,12 @@ impl Run {
                 );
                 return Err(RouteError::new(ErrorCode::Stopping, message));
             }
-            Ok((graph_state(&record), query::end(flow, record, tokens)))
+            let (state, mut end) = (graph_state(&record), query::end(flow, record, tokens));
+            if let Some(doubt) = doubt.filter(|_| end.error.is_none()) {
+                tracing::warn!(%flow, "a chat gets no answer, because {doubt}");
+                (end.code, end.error) = (Some(ErrorCode::Refused), Some(doubt));
+            }
+            Ok((state, end))
         };
         let (graph_state, end) = self
             .state

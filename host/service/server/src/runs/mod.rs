@@ -169,18 +169,25 @@ pub(crate) async fn resume(
     headers: HeaderMap,
 ) -> Result<Events<RunEvent>, RouteError> {
     Ok(stream(
-        rejoin(state, client, id, cursor(&headers)?).await?,
+        find_run(state, client, id, cursor(&headers)?).await?.0,
         Runs,
     ))
 }
 
-/// Follows a flow that began before this request.
-async fn rejoin(
+/// Follows, in a chat protocol, a flow that began before this request.
+async fn rejoin(state: HostState, client: Principal, id: String) -> Result<Run, RouteError> {
+    let (manifest, sight) = (state.host.manifest(), client.sight.clone());
+    let (run, topic) = find_run(state, client, id, None).await?;
+    Ok(run.in_chat(Some(sight.of_chat(manifest, &topic))))
+}
+
+/// A flow that began before this request, and its topic.
+async fn find_run(
     state: HostState,
     client: Principal,
     id: String,
     cursor: Option<Cursor>,
-) -> Result<Run, RouteError> {
+) -> Result<(Run, String), RouteError> {
     let seeker = client.clone();
     let (flow, root) = state
         .ledger
@@ -192,15 +199,12 @@ async fn rejoin(
         index: root.index,
         new: false,
     };
-    Ok(Run::new(
-        state,
-        client,
-        Submitted {
-            receipt,
-            known: None,
-        },
-        cursor,
-    ))
+    let submitted = Submitted {
+        receipt,
+        known: None,
+    };
+    let topic = root.envelope.topic.clone().unwrap_or_default();
+    Ok((Run::new(state, client, submitted, cursor), topic))
 }
 
 /// Fails unless the client may cancel this flow.

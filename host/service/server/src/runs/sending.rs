@@ -78,6 +78,7 @@ impl Sending {
         }
         chat.refuse_side_task()?;
         let ignores_history = has_role_or_workflow(&state.host.manifest(), &topic);
+        let view = client.sight.of_chat(state.host.manifest(), &topic);
         let is_text = data.is_none();
         let mut event = event(
             RunRequest {
@@ -98,6 +99,7 @@ impl Sending {
         }
         let has_thread = event.thread.is_some();
         let mut event = events::check(&state.host, &client, event).await?;
+        view.check(&event.submission.topic)?;
         let instructs = has_instructions && !client.sight.is_customer();
         if !instructs || ignores_history {
             chat.attach_instructions();
@@ -123,13 +125,8 @@ impl Sending {
             echo: stored(echo)?,
             ..TurnMark::default()
         };
-        if client.sight.is_customer()
-            && let Some(Value::Object(options)) = &mut graph
-        {
-            options.insert(
-                "show".to_owned(),
-                json!(state.host.manifest().chat.show_state),
-            );
+        if client.sight.is_customer() {
+            narrow_state(graph.as_mut(), &state.host.manifest());
         }
         let extensions = [
             (HISTORY, chat.history(instructs)),
@@ -147,7 +144,15 @@ impl Sending {
             content.data = EventData::Text(json!(chat.text + &chat.references).to_string());
         }
         let (submitted, content) = retries::record_once(&state, event, headers, has_id).await?;
-        Ok(Run::new(state, client, submitted, None).retried_as(content))
+        let run = Run::new(state, client, submitted, None);
+        Ok(run.in_chat(Some(view)).retried_as(content))
+    }
+}
+
+/// Tells a graph which keys of its state a customer sees.
+fn narrow_state(graph: Option<&mut Value>, manifest: &Manifest) {
+    if let Some(Value::Object(options)) = graph {
+        options.insert("show".to_owned(), json!(manifest.chat.show_state));
     }
 }
 

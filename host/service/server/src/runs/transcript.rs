@@ -135,12 +135,19 @@ impl Answer {
     /// Reads the answer in the records of a flow.
     pub(super) fn read(
         ledger: &Arc<dyn Ledger>,
-        manifest: &Manifest,
+        manifest: &Arc<Manifest>,
         client: &Principal,
         flow: FlowId,
     ) -> Result<Self, LedgerError> {
         let mut record = query::gather(ledger, flow)?;
-        client.sight.choose_answers(&mut record);
+        let topic = record
+            .events
+            .first()
+            .and_then(|root| root.envelope.topic.as_deref());
+        let view = client
+            .sight
+            .of_chat(manifest.clone(), topic.unwrap_or_default());
+        view.choose(&mut record);
         let (mut answer, mut progress) = (Self::default(), FlowProgress::new(None, manifest));
         let stored = record.attempts.iter().flat_map(|attempt| &attempt.memory);
         answer.is_rolled_back = turns::is_rolled_back(flow, stored.chain(&record.scores));
@@ -150,12 +157,13 @@ impl Answer {
         } else {
             answer.graph_state = graph_state(&record);
         }
-        let events = recorded_events(ledger, client, flow, record, &mut progress, |entry| {
+        let mut events = recorded_events(ledger, client, flow, record, &mut progress, |entry| {
             answer.changed_ns = entry.envelope.time_ns;
             answer.was_cancelled |=
                 entry.envelope.kind() == RecordKind::Cancel && entry.envelope.task.is_none();
             None
         })?;
+        events.retain(|(_, event)| view.shows(event));
         for event in Replies::default().of(progress.reply(), events) {
             answer.apply(&event);
         }

@@ -96,6 +96,9 @@ impl Draft {
             "memory",
             &thread.into_iter().chain(store).collect::<Vec<_>>(),
         );
+        if survey.uses_store {
+            draft.agent += "# Each user has their own store, so events need a user, as in `manes run --user ada`.\n";
+        }
         draft.agent += &list("store_index", &survey.store_index);
         if survey.keep.contains(&Kept::Variables) {
             draft.steps.push(forgetting(name, &survey.changed, is_chat));

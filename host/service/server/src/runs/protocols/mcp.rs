@@ -146,7 +146,11 @@ impl RunTools {
             },
             ..event(request, &self.headers)?
         };
-        let submitted = events::record(&self.state.host, &self.client, event).await?;
+        let checked = events::check(&self.state.host, &self.client, event).await?;
+        let (manifest, topic) = (self.state.host.manifest(), section.topic.as_str());
+        let view = (self.is_chat).then(|| self.client.sight.of_chat(manifest, topic));
+        view.iter().try_for_each(|view| view.check(topic))?;
+        let submitted = checked.record(&self.state.host).await?;
         self.state.mcp_calls.add(
             self.call.clone(),
             self.state.host.clone(),
@@ -156,6 +160,7 @@ impl RunTools {
         let cancels =
             revision.as_deref() >= Some(CLOSING_CANCELS) && !retries::has_key(&self.headers);
         let mut run = Run::new(self.state.clone(), self.client.clone(), submitted, None)
+            .in_chat(view)
             .cancel_on_leaving(cancels);
         let flow = run.flow();
         let ended = tokio::select! {

@@ -243,7 +243,7 @@ pub(crate) async fn show(
         return Ok(current(&state, client, &turn).await?.into_response());
     }
     let reply = Reply::of(&turn).starting_after(query.starting_after)?;
-    let run = rejoin(state, client, turn.event.flow.to_string(), None).await?;
+    let run = rejoin(state, client, turn.event.flow.to_string()).await?;
     Ok(stream::<Value>(run.stop_for_people(), reply).into_response())
 }
 

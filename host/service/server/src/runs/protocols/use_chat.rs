@@ -86,7 +86,7 @@ pub(crate) async fn resume(
             .claim(last.turn.event.flow, last.answer.end.is_none())
     });
     Ok(match lacking {
-        Some(open) => respond(rejoin(state, client, open.turn.event.flow.to_string(), None).await?),
+        Some(open) => respond(rejoin(state, client, open.turn.event.flow.to_string()).await?),
         None => {
             crate::absence::check(&**state.host.ledger()).await?;
             StatusCode::NO_CONTENT.into_response()

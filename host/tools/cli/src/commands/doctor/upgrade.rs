@@ -4,6 +4,7 @@ use super::DoctorCheck;
 use crate::args::Global;
 use crate::{context, paths};
 use manes_policy::grants::Edition;
+use manes_policy::topic::Topic;
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
 use std::collections::BTreeSet;
@@ -54,7 +55,13 @@ fn those<'a, T: 'a>(
 
 fn of_features(manifest: &Manifest) -> Vec<Change> {
     let mut changes = Vec::new();
-    for (names, change, step) in [of_calls(manifest), of_services(manifest)].concat() {
+    for (names, change, step) in [
+        of_calls(manifest),
+        of_services(manifest),
+        of_privacy(manifest),
+    ]
+    .concat()
+    {
         if !names.is_empty() {
             changes.push((format!("{}: {change}", names.join(", ")), step.to_owned()));
         }
@@ -63,6 +70,10 @@ fn of_features(manifest: &Manifest) -> Vec<Change> {
         let step = "do that now, because builds refuse the grant".to_owned();
         changes.push((refusal.to_string(), step));
     }
+    changes.push((
+        "`manes up` now prints the link to its dashboard only to a terminal".to_owned(),
+        "let scripts call `manes dashboard`".to_owned(),
+    ));
     changes.push((
         "some routes and commands now refuse what they used to guess, such as a requeue after a write".to_owned(),
         "check your clients and scripts against the list of breaks in the changelog".to_owned(),
@@ -126,6 +137,38 @@ fn of_calls(manifest: &Manifest) -> Vec<Feature<'_>> {
             written_in(&["js", "mjs", "ts"]),
             "after its next build, a time zone or a 64-bit integer that JavaScript would round throws an error",
             "add the offset yourself, and declare such numbers as strings",
+        ),
+    ]
+}
+
+fn of_privacy(manifest: &Manifest) -> Vec<Feature<'_>> {
+    let names = manifest.agent.keys().map(String::as_str);
+    let topics = manifest.agent.values().flat_map(|agent| &agent.subscribe);
+    let topics = BTreeSet::from_iter(topics.map(|topic| topic.as_str()));
+    let is_unclear = |topic: &&str| {
+        let parsed = topic.parse::<Topic>();
+        parsed.is_ok_and(|topic| manifest.answerers(&topic).doubt.is_some())
+    };
+    vec![
+        (
+            names
+                .filter(|name| manifest.remembers_per_user(name))
+                .collect(),
+            "a client's event without a user is now refused if it can reach this memory or store",
+            "name a user, or write memory = \"shared\" for a role and store = \"agent/store/\" for a program",
+        ),
+        (
+            topics.into_iter().filter(is_unclear).collect(),
+            "chats on this topic are now refused, because it is unclear which agent answers",
+            "set `answered_by` in [chat] if clients chat there",
+        ),
+        (
+            those(&manifest.agent, |agent| {
+                let mut rules = agent.models.iter();
+                rules.any(|rule| rule.name().ends_with("/stored") || rule.name().ends_with("/*"))
+            }),
+            "OpenAI now stores a response only on request, so `previous_response_id` may find nothing",
+            "send `store: true`, or write extra_body = { store = true } in the section of the model",
         ),
     ]
 }

@@ -295,7 +295,7 @@ async fn existing(
         .turn
         .event
         .flow;
-    let run = rejoin(state.clone(), client.clone(), flow.to_string(), None).await?;
+    let run = rejoin(state.clone(), client.clone(), flow.to_string()).await?;
     if !cancels {
         return Ok(run);
     }
