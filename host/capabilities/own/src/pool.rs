@@ -1,6 +1,7 @@
 //! The processes of one deployment. They start when calls need them, and the gate bounds their number.
+//! Variables and temporary files outlive a call, so each process serves one [`Owner`].
 
-use crate::process::Process;
+use crate::process::{Owner, Process};
 use manes_engine::content::own::BuiltProcess;
 use manes_engine::deploy::VARIABLE_SETTINGS;
 use manes_engine::provider::renewable::Renewable;
@@ -29,6 +30,9 @@ pub(crate) struct Pool {
     files: BTreeMap<String, String>,
     timeout: Duration,
     memory_mib: u32,
+    concurrency: usize,
+    /// Each process holds a clone, so that they can be counted.
+    living: Arc<()>,
     idle: Arc<Idle>,
     sweeping: Once,
 }
@@ -85,25 +89,36 @@ impl Pool {
             files: built.files.clone(),
             timeout,
             memory_mib: section.memory_mib,
+            concurrency: section.concurrency as usize,
+            living: Arc::default(),
             idle: Arc::default(),
             sweeping: Once::new(),
         })
     }
 
     /// A process for a call that has passed the gate. One with an outdated credential is replaced.
-    pub(crate) fn take(&self) -> Result<Process, String> {
+    pub(crate) fn take(&self, owner: Owner) -> Result<Process, String> {
         let launch = self.launch.get();
-        let mut idle = std::iter::from_fn(|| lock(&self.idle).pop());
-        let warm = idle.find_map(|(mut process, _)| {
-            (process.launch == launch && process.is_waiting()).then_some(process)
-        });
+        let (warm, counted) = {
+            let mut idle = lock(&self.idle);
+            idle.retain_mut(|(process, _)| process.launch == launch && process.is_waiting());
+            let own = idle.iter().rposition(|(process, _)| process.owner == owner);
+            // The process that has waited longest makes room. The pool's own clone stands for the new one.
+            if own.is_none()
+                && !idle.is_empty()
+                && Arc::strong_count(&self.living) > self.concurrency
+            {
+                idle.remove(0);
+            }
+            (own.map(|place| idle.remove(place).0), self.living.clone())
+        };
         let time = self.timeout * if warm.is_some() { 1 } else { 2 };
         let mut process = warm.map_or_else(
             || {
                 let code = self
                     .unpack()
                     .map_err(|error| format!("cannot unpack its code: {error}"))?;
-                Process::start(launch, code, self.memory_mib)
+                Process::start(launch, code, self.memory_mib, (owner, counted))
             },
             Ok,
         )?;

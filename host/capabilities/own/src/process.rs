@@ -1,5 +1,6 @@
 //! One process with outside code. It runs one call at a time, and speaks JSON in lines.
 
+use manes_format::ids::{FlowId, ThreadId, UserId};
 use manes_process::{Launch, Program, conceal};
 use serde_json::{Map, Value as Json};
 use std::sync::Arc;
@@ -14,6 +15,14 @@ use tokio::time::Instant;
 /// The longest message. The agent's limit for outcomes is usually lower.
 const LINE_BYTES_MAX: u64 = 64 << 20;
 
+/// Whom a process serves. Events without a user may still come from different people.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Owner {
+    User(UserId),
+    Thread(ThreadId),
+    Flow(FlowId),
+}
+
 /// A running process. Dropping it kills it.
 #[derive(Debug)]
 pub(crate) struct Process {
@@ -24,7 +33,9 @@ pub(crate) struct Process {
     pub(crate) launch: Arc<Launch>,
     /// The time that its call has left. Waiting for the agent does not count.
     pub(crate) time_left: Duration,
+    pub(crate) owner: Owner,
     _code: TempDir,
+    _counted: Arc<()>,
 }
 
 impl Process {
@@ -33,6 +44,7 @@ impl Process {
         launch: Arc<Launch>,
         code: TempDir,
         memory_mib: u32,
+        (owner, counted): (Owner, Arc<()>),
     ) -> Result<Self, String> {
         let folder = code.path().to_string_lossy();
         let (program, output, input) = Program::start(&Launch {
@@ -56,7 +68,9 @@ impl Process {
             input,
             launch,
             time_left: Duration::ZERO,
+            owner,
             _code: code,
+            _counted: counted,
         })
     }
 

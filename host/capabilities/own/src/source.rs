@@ -4,7 +4,7 @@
 //! grants and budgets. The host reads neither requests nor values: their form is a matter of the SDK on both sides.
 
 use crate::pool::Pool;
-use crate::process::Process;
+use crate::process::{Owner, Process};
 use manes_engine::content::own::{ANSWER, BuiltTools, CONTINUE, DESCRIBE, REBUILD, RESULT};
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolOutput, ToolSource,
@@ -124,7 +124,13 @@ impl OwnTools {
         let described = call.tool.strip_suffix(DESCRIBE);
         let message = json!({ "tool": described.unwrap_or(call.tool), "arguments": arguments, "describe": described.is_some(), "key": call.key });
         let place = call.pass.or_else(|| paused.take()?.place);
-        let process = self.pool()?.take().map_err(ToolError::Unavailable)?;
+        let attempt = call.guest.journal.subject();
+        let owner = match (&attempt.audience.user, &attempt.audience.thread) {
+            (Some(user), _) => Owner::User(user.id),
+            (None, Some(thread)) => Owner::Thread(thread.id),
+            (None, None) => Owner::Flow(attempt.flow),
+        };
+        let process = self.pool()?.take(owner).map_err(ToolError::Unavailable)?;
         let open = OpenCall {
             id: call.key.to_owned(),
             tool: call.tool.to_owned(),

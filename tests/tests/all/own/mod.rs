@@ -213,13 +213,34 @@ fn outside_code_gets_only_its_grants_and_harms_only_its_call() {
         assert!(answer.contains(expected), "{name}: {answer}");
     }
     let running: Vec<_> = (0..8)
-        .map(|_| send(&desk, "run", "pid", 0).start())
+        .map(|_| send(&desk, "run --user ada", "pid", 0).start())
         .collect();
     let processes: BTreeSet<u32> = running
         .into_iter()
         .map(|run| run.end("run").stdout.trim().parse().unwrap())
         .collect();
     assert!(processes.len() <= 2, "{processes:?}");
+}
+
+#[test]
+fn a_process_of_outside_code_serves_one_user() {
+    let Some(desk) = shop("outside.concurrency = 2") else {
+        return;
+    };
+    let _up = desk.up();
+    let process = |options: &str| send(&desk, &format!("run {options}"), "pid", 0).ok().stdout;
+    let first = process("--user ada --thread one");
+    let second = process("--user bob --thread one");
+    assert_eq!(process("--user ada --thread two"), first);
+    let others = [
+        "--thread one",
+        "--thread two",
+        "--timeout 60",
+        "--timeout 60",
+    ]
+    .map(process);
+    let all = BTreeSet::from_iter(others.into_iter().chain([first, second]));
+    assert_eq!(all.len(), 6, "{all:?}");
 }
 
 #[test]
