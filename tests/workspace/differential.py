@@ -101,6 +101,8 @@ class Shell:
         steps += [f"git init -q --object-format={self.random.choice(['sha1', 'sha1', 'sha256'])}", "git add -A"]
         steps += [f"git update-index {self.random.choice(INDEXES)}", f"printf '%s\\n' {patterns} > .gitignore"]
         steps += ["git add .gitignore", "git commit -qm first", self.create(self.path(outside))]
+        # The copy lacks what git ignores.
+        steps.append("git clean -qfdX")
         bash("set -e\n" + "\n".join(steps), self.top).check_returncode()
         self.origins = {path: path for path in files(self.top)}
 

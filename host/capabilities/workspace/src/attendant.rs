@@ -147,6 +147,7 @@ fn restore(channel: &mut Channel, roots: &Roots<'_>) -> io::Result<Tracker> {
     // The cell has created these on the way to its readable folders.
     let all = Rules {
         skips: &|_, _, _| false,
+        rewrites: &|_| None,
         disk_bytes: u64::MAX,
         room_bytes: u64::MAX,
     };

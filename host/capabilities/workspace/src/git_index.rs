@@ -1,5 +1,6 @@
 //! The files that git tracks, as gitformat-index(5) lists them. The host never runs git.
 
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use manes_format::ids::hex;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
@@ -29,6 +30,19 @@ pub(crate) fn repository(file: &Path) -> Option<&Path> {
     let (name, git) = (file.file_name()?.as_bytes(), file.parent()?);
     let is_index = name == b"index" || name.starts_with(b"sharedindex.");
     git.parent().filter(|_| is_index && git.ends_with(".git"))
+}
+
+/// The lines of a `.gitignore`, for paths that begin at its folder.
+pub(crate) fn ignore_rules(text: &str) -> Option<Gitignore> {
+    if text.is_empty() {
+        return None;
+    }
+    let mut builder = GitignoreBuilder::new(".");
+    for line in text.lines() {
+        // Unlike this library, git takes braces literally. It skips a malformed line too.
+        let _malformed = builder.add_line(None, &line.replace('{', "\\{").replace('}', "\\}"));
+    }
+    builder.build().ok()
 }
 
 impl<'a> Index<'a> {

@@ -12,7 +12,7 @@ const PATH: &str = "/home/agent/.local/bin:/usr/local/bin:/usr/bin:/bin:/usr/sbi
 /// Its makers install Go here.
 const GO: &str = "/usr/local/go";
 /// Test runners keep their caches in this folder. Any other one in `read` may be there so that no command can change it.
-const MODULES: &str = "node_modules";
+pub(crate) const MODULES: &str = "node_modules";
 const VARIABLES: [(&str, &str); 8] = [
     ("GIT_CONFIG_SYSTEM", "/etc/gitconfig"),
     ("GIT_EDITOR", "true"),
@@ -42,7 +42,12 @@ pub(crate) fn layout(
     hidden: &[PathBuf],
     empty: &Path,
 ) -> Result<Layout, String> {
-    let written = manifest.readable_in_workspace(name);
+    let mut written = manifest.readable_in_workspace(name);
+    for folder in section.read.iter().map(|folder| manifest.resolve(folder)) {
+        if !written.contains(&folder) {
+            written.push(folder);
+        }
+    }
     let [folders, read] = [&written, &section.read]
         .map(|all| Vec::from_iter(all.iter().map(|folder| real(manifest, folder))));
     let original = real(manifest, section.template.as_deref().unwrap_or(empty));

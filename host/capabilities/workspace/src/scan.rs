@@ -69,9 +69,13 @@ impl Stamp {
     }
 }
 
+/// Makes the recorded content of a file from its real one.
+pub(crate) type Rewrite = fn(&[u8]) -> Vec<u8>;
+
 pub(crate) struct Rules<'a> {
     /// It gets a path, whether that is a folder, and whether the last scan has found it.
     pub(crate) skips: &'a dyn Fn(&Path, bool, bool) -> bool,
+    pub(crate) rewrites: &'a dyn Fn(&Path) -> Option<Rewrite>,
     /// The space that a restored copy may need. It has neither holes nor hard links.
     pub(crate) disk_bytes: u64,
     /// The most that the changes may add to the ledger.
@@ -249,7 +253,14 @@ impl Walk<'_> {
             }
             (FileType::RegularFile, _) => {
                 let file = self.checked(open(folder, name, OFlags::RDONLY))?;
-                let (size, chunks) = self.content(&file)?;
+                let (size, chunks) = match (self.rules.rewrites)(&self.path) {
+                    Some(rewrite) => {
+                        let mut real = Vec::new();
+                        self.checked((&file).read_to_end(&mut real))?;
+                        self.content(rewrite(&real).as_slice())?
+                    }
+                    None => self.content(&file)?,
+                };
                 stamp.accessed_ns = Stamp::of(&self.checked(fstat(&file))?).accessed_ns;
                 Node::File {
                     mode: mode(&stat),
@@ -281,10 +292,10 @@ impl Walk<'_> {
         }
     }
 
-    fn content(&mut self, file: &File) -> Result<(u64, Vec<Digest>), ScanError> {
+    fn content(&mut self, mut file: impl io::Read) -> Result<(u64, Vec<Digest>), ScanError> {
         let (mut size, mut chunks) = (0, Vec::new());
         let mut chunk = Vec::with_capacity(CHUNK_BYTES as usize);
-        while self.checked(file.take(CHUNK_BYTES).read_to_end(&mut chunk))? > 0 {
+        while self.checked(file.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk))? > 0 {
             let digest = Digest::of(&chunk);
             let earlier = || {
                 self.known

@@ -3,7 +3,7 @@
 use crate::image::Image;
 use crate::layout::{layout, real};
 use crate::sandbox::Sandbox;
-use crate::template::Template;
+use crate::template::{Template, installed_modules};
 use crate::tree::Tree;
 use crate::wire::{Action, Done, Order, Ran, Setup};
 use manes_manifest::{Manifest, WorkspaceSection};
@@ -40,10 +40,12 @@ impl Site {
         let of_image = image
             .as_ref()
             .and_then(|image| image.folder_at(section.place()));
-        let copied = WorkspaceSection {
+        let mut copied = WorkspaceSection {
             template: section.template.clone().or_else(|| of_image.clone()),
             ..section.clone()
         };
+        let modules = installed_modules(manifest, &copied);
+        copied.read.extend(modules);
         let layout = Layout {
             is_sealed,
             ..layout(manifest, (name, &copied), hidden, empty.path())?

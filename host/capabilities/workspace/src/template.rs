@@ -1,28 +1,38 @@
 //! Brings a template into the ledger. Each version stores only what differs from the one before.
 
 mod credentials;
+mod git_files;
+mod ignored;
 
 use crate::error::{Result, WorkspaceError};
 use crate::history::{Line, Owner, Recorder, State, Step};
-use crate::layout::{readable, real};
+use crate::layout::{MODULES, readable, real};
 use crate::scan::{Found, Rules, ScanError, Tracker};
 use crate::skip::Skip;
 use crate::tree::WORKSPACE;
 use crate::wire::mib;
 use credentials::Verdict;
+use ignored::Ignored;
 use manes_engine::provider::GrantedFolder;
 use manes_ledger::Ledger;
 use manes_manifest::{Manifest, WorkspaceSection};
 use manes_policy::grants::DirectoryGrant;
 use manes_system::System;
+use std::cell::RefCell;
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::Mutex;
 
+/// The most ignored files that a warning names.
+const NAMED_MAX: usize = 10;
+
 pub(crate) struct Template {
     line: Line,
     folder: Option<DirectoryGrant>,
+    /// The same folder without links, and as the manifest writes it.
+    real: PathBuf,
+    written: PathBuf,
     project: PathBuf,
     skip: Skip,
     /// True if the folder has its own place in the sandbox, so that its scripts find their paths.
@@ -32,6 +42,35 @@ pub(crate) struct Template {
     disk_mib: u32,
     /// Its last step, and the files at that step.
     last: Mutex<Option<(u64, Tracker)>>,
+}
+
+/// The ignored folders `node_modules` of a template. Commands get them as if `read` named them, unless the section decides otherwise.
+pub(crate) fn installed_modules(manifest: &Manifest, section: &WorkspaceSection) -> Vec<PathBuf> {
+    let (Some(template), Ok(skip)) = (&section.template, Skip::new(&section.skip)) else {
+        return Vec::new();
+    };
+    let top = real(manifest, template);
+    let read = Vec::from_iter(section.read.iter().map(|folder| real(manifest, folder)));
+    let (mut ignored, mut found, mut waiting) = (Ignored::new(&top), Vec::new(), vec![top.clone()]);
+    while let Some(folder) = waiting.pop() {
+        let entries = folder.read_dir().into_iter().flatten().flatten();
+        for entry in entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())) {
+            let path = entry.path();
+            let in_copy = Path::new(WORKSPACE).join(path.strip_prefix(&top).unwrap_or(&path));
+            let verdict = skip.verdict(&in_copy, true);
+            if path.ends_with(".git") || read.contains(&path) || verdict == Some(true) {
+                continue;
+            }
+            if ignored.root(&path, true).is_none() {
+                waiting.push(path);
+            } else if path.ends_with(MODULES) && verdict.is_none() {
+                found.push(path);
+            }
+        }
+    }
+    // The outermost one comes first in `PATH`.
+    found.sort_by_key(|path| (path.components().count(), path.clone()));
+    found
 }
 
 impl Template {
@@ -73,6 +112,8 @@ impl Template {
                 .is_some_and(is_in_place),
             mounted: section.read.iter().filter_map(inside).collect(),
             folder: folder.as_deref().map(readable).transpose()?,
+            real: (folder.as_ref().map(|folder| real(manifest, folder))).unwrap_or_default(),
+            written: section.template.clone().unwrap_or_default(),
             project: manifest.folder.clone(),
             skip: Skip::new(&section.skip).map_err(|why| format!("`skip`: {why}"))?,
             disk_mib: section.limits.disk_mib,
@@ -124,9 +165,42 @@ impl Template {
         Ok((head, tracker))
     }
 
-    fn skips(&self, path: &Path, is_folder: bool) -> bool {
+    /// True if git ignores a path, and no line of `skip` keeps it.
+    fn is_ignored(&self, ignored: &mut Ignored, own: &Path, is_folder: bool) -> bool {
+        let real = self.real.join(own);
+        ignored.root(&real, is_folder).is_some_and(|root| {
+            let in_copy = Path::new(WORKSPACE).join(root.strip_prefix(&self.real).unwrap_or(root));
+            // The rest of a folder that `skip` keeps comes along.
+            self.skip.verdict(&in_copy, is_folder || root != real) != Some(false)
+        })
+    }
+
+    /// Names the ignored paths, with the lines that make them available.
+    fn report(&self, left_out: &[PathBuf]) {
+        let name = &self.line.name;
+        let (folders, files): (Vec<&PathBuf>, Vec<&PathBuf>) = left_out
+            .iter()
+            .partition(|own| self.real.join(own).is_dir());
+        for folder in folders {
+            let written = self.written.join(folder);
+            let (folder, written) = (folder.display(), written.display());
+            tracing::warn!(target: "manes::manifest", "[workspace.{name}]: {folder}/ is not copied, because git ignores it; let commands use it with `read = [\"{written}\"]`, or store it for good with `skip = [\"!/{folder}\"]`");
+        }
+        if let Some(first) = files.first() {
+            let named = files.iter().take(NAMED_MAX);
+            let mut named = Vec::from_iter(named.map(|file| file.display().to_string()));
+            named.extend(
+                (files.len() > NAMED_MAX).then(|| format!("and {} more", files.len() - NAMED_MAX)),
+            );
+            let (named, first) = (named.join(", "), first.display());
+            tracing::warn!(target: "manes::manifest", "[workspace.{name}]: the files that git ignores are not copied ({named}); to store one for good, write `skip = [\"!/{first}\"]`");
+        }
+    }
+
+    /// `leaves_out` decides about the paths that neither `read` nor `skip` names.
+    fn skips(&self, path: &Path, is_folder: bool, leaves_out: impl Fn(&Path) -> bool) -> bool {
         let own = path.strip_prefix(WORKSPACE).unwrap_or(path);
-        let real = Path::new(self.folder.as_ref().map_or("", DirectoryGrant::host)).join(own);
+        let real = self.real.join(own);
         let (name, file) = (&self.line.name, own.display());
         if self
             .mounted
@@ -137,6 +211,10 @@ impl Template {
         }
         if let Some(is_skipped) = self.skip.verdict(path, is_folder) {
             return is_skipped;
+        }
+        // A readable folder stays as an empty one, on which the sandbox mounts it.
+        if !self.mounted.iter().any(|mounted| mounted == path) && leaves_out(own) {
+            return true;
         }
         let verdict = (!is_folder).then(|| credentials::judge(&real));
         if let Some(Verdict::Changed) = verdict {
@@ -174,13 +252,35 @@ impl Template {
             .map(|folder| crate::scan::open(folder.as_fd(), ".", rustix::fs::OFlags::DIRECTORY))
             .transpose()
             .map_err(|why| why.to_string())?;
-        let skips = |path: &Path, is_folder, _| self.skips(path, is_folder);
+        let (ignored, left_out) = (
+            RefCell::new(Ignored::new(&self.real)),
+            RefCell::new(Vec::new()),
+        );
+        let skips = |path: &Path, is_folder: bool, _: bool| {
+            self.skips(path, is_folder, |own: &Path| {
+                let is_ignored = self.is_ignored(&mut ignored.borrow_mut(), own, is_folder);
+                if is_ignored {
+                    left_out.borrow_mut().push(own.to_owned());
+                }
+                is_ignored
+            })
+        };
+        let rewrites = |path: &Path| {
+            let own = path.strip_prefix(WORKSPACE).ok()?;
+            git_files::rewrite_of(own, &self.real.join(own))
+        };
         let rules = Rules {
             skips: &skips,
+            rewrites: &rewrites,
             disk_bytes: mib(self.disk_mib),
             room_bytes: u64::MAX,
         };
-        tracker.scan(folder.iter().map(|folder| (WORKSPACE, folder.as_fd())), &rules).map_err(|error| match error {
+        let found = tracker.scan(
+            folder.iter().map(|folder| (WORKSPACE, folder.as_fd())),
+            &rules,
+        );
+        self.report(&left_out.borrow());
+        found.map_err(|error| match error {
             ScanError::Disk | ScanError::Room => format!("it needs more than {} MiB; raise `limits.disk_mib`, or name large folders in `read` or `skip`", self.disk_mib),
             ScanError::File(why) => why,
         })

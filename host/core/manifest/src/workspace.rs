@@ -19,7 +19,7 @@ const OF_MACHINE: &str = "/bin /etc /lib /lib64 /sbin /usr/bin /usr/include /usr
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct WorkspaceSection {
-    /// The folder of which each workspace is a copy. The ledger keeps its files for good. Without it, a workspace begins with what the `image` contains at `at`, or empty.
+    /// The folder of which each workspace is a copy. The ledger keeps its files for good, except those that git ignores. Without it, a workspace begins with what the `image` contains at `at`, or empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("examples" = ["checkout"]))]
     pub template: Option<PathBuf>,
@@ -36,7 +36,7 @@ pub struct WorkspaceSection {
     /// Folders that commands can read at their usual paths, and that are not recorded. The `bin` or `.bin` of each joins `PATH`.
     #[schemars(extend("examples" = [["venv"]]))]
     pub read: Vec<PathBuf>,
-    /// Files that are neither copied nor recorded, written as in `.gitignore`. They are lost when the sandbox ends, unless a command has moved a recorded file there. `__pycache__` is always among them.
+    /// Files that are neither copied nor recorded, written as in `.gitignore`. They are lost when the sandbox ends, unless a command has moved a recorded file there. `__pycache__` is always among them. A pattern after `!` copies what git ignores.
     #[schemars(extend("examples" = [["node_modules", "*.o"]]))]
     pub skip: Vec<String>,
     /// The addresses to which commands may open TCP connections, each as `HOST:PORT`.

@@ -82,7 +82,9 @@ fn git_reproduces_every_kind_of_change() {
 
 #[test]
 fn a_patch_names_what_it_leaves_out() {
-    let Some(coder) = Coder::new("") else { return };
+    let Some(coder) = Coder::new("skip = ['!old.log']") else {
+        return;
+    };
     coder.write("checkout/.gitignore", "*.log\n/build/\n*.{a,b}\n");
     coder.write("checkout/old.log", "");
     let command = "mkdir -p .git .GIT build sub/build void; echo '!kept.log' | tee build/.gitignore > sub/.gitignore; chmod 600 a.txt
@@ -222,7 +224,7 @@ fn an_export_stays_in_its_folder_and_warns() {
 #[test]
 fn git_uses_no_setting_or_hook_that_a_command_has_written() {
     let Some(coder) = Coder::new("") else { return };
-    coder.write("checkout/.git/config", "# mine\n");
+    coder.write("checkout/.git/config", "[user]\n\tname = mine\n");
     let command = "cd .git; mkdir -p hooks refs/heads; echo theirs | tee -a config hooks/pre-commit refs/heads/config; \
                    echo decoy > config.from-workspace; cd ..; mkdir sub; echo 'gitdir: ../x' > sub/.git";
     let (flow, _) = coder.turn("", json!([command]));
@@ -232,10 +234,10 @@ fn git_uses_no_setting_or_hook_that_a_command_has_written() {
         .arg(&out)
         .ok();
     for (file, content) in [
-        (".git/config", Some("# mine\n")),
+        (".git/config", Some("[user]\n\tname = mine\n")),
         (
             ".git/config.from-workspace.from-workspace",
-            Some("# mine\ntheirs\n"),
+            Some("[user]\n\tname = mine\ntheirs\n"),
         ),
         (".git/hooks/pre-commit", None),
         (".git/hooks/pre-commit.from-workspace", Some("theirs\n")),
@@ -394,7 +396,9 @@ fn attachments_of_any_type_arrive_without_using_up_a_budget() {
 
 #[test]
 fn a_patch_spares_the_files_that_git_could_not_restore() {
-    let Some(coder) = Coder::new("") else { return };
+    let Some(coder) = Coder::new("skip = ['!o*.db']") else {
+        return;
+    };
     let prepare = "cd checkout; echo '*.db' > .gitignore; echo x | tee own.db other.db tracked.db; git init -q; git add -f . ':!o*'";
     crate::cli::cmd::Cmd::program("sh")
         .args(["-ec", prepare])

@@ -104,6 +104,42 @@ fn a_credential_stays_out_unless_git_has_it() {
 }
 
 #[test]
+fn a_template_leaves_out_what_git_ignores_and_the_tokens_of_a_clone() {
+    let Some(coder) = Coder::new("skip = ['!/dist']") else {
+        return;
+    };
+    outside(
+        &coder,
+        "cd checkout; mkdir -p data build dist node_modules/tool; printf '%s\\n' data build dist node_modules '*.csv' > .gitignore
+        echo canary | tee data/users bob.csv build/output local > /dev/null; echo plain | tee build/steps rates.csv > dist/app
+        echo installed-canary > node_modules/tool/index.js
+        git init -q; echo local >> .git/info/exclude; git add .; git add -f build/steps rates.csv
+        git remote add origin https://ci:canary@git.invalid/shop.git; git config http.extraheader 'authorization: basic canary'
+        mkdir .git/logs; echo 'pull https://canary@git.invalid/shop.git' > .git/logs/HEAD",
+    );
+    let plan = coder.plan(json!([
+        "grep -rl --exclude-dir=.git plain | sort | xargs",
+        "git remote get-url origin; cut -c1-9 node_modules/tool/index.js",
+    ]));
+    let ran = coder.manes("run coder").arg(plan).ok();
+    has(
+        &ran.stderr,
+        &["data/ is not copied", "checkout/data", "!/data", "bob.csv"],
+    );
+    assert_eq!(
+        Vec::from_iter(coder.results().iter().map(|result| super::printed(result))),
+        [
+            "build/steps dist/app rates.csv",
+            "https://git.invalid/shop.git\ninstalled"
+        ]
+    );
+    assert!(!crate::conversations::retention::is_on_disk(
+        &coder.desk,
+        "canary"
+    ));
+}
+
+#[test]
 fn a_template_that_cannot_be_copied_fails_the_doctor_and_the_run() {
     let Some(coder) = Coder::new("limits.disk_mib = 1") else {
         return;

@@ -64,6 +64,7 @@ impl<'a> Source<'a> {
                 roots.iter().copied(),
                 &Rules {
                     skips: &skips,
+                    rewrites: &|_| None,
                     disk_bytes,
                     room_bytes,
                 },

@@ -2,8 +2,9 @@
 
 use super::blob::Blob;
 use crate::error::Result;
+use crate::git_index;
 use crate::history::State;
-use ignore::gitignore::{Gitignore, GitignoreBuilder};
+use ignore::gitignore::Gitignore;
 use manes_ledger::records::Records;
 use std::path::Path;
 
@@ -70,14 +71,6 @@ impl<'a, R: Records> Ignored<'a, R> {
                 ]);
             }
         }
-        if text.is_empty() {
-            return Ok(None);
-        }
-        let mut builder = GitignoreBuilder::new(".");
-        for line in text.lines() {
-            // Unlike this library, git takes braces literally. It skips a malformed line too.
-            let _malformed = builder.add_line(None, &line.replace('{', "\\{").replace('}', "\\}"));
-        }
-        Ok(builder.build().ok())
+        Ok(git_index::ignore_rules(&text))
     }
 }

@@ -17,7 +17,7 @@ const MARKED: [(&str, &str); 3] = [
     (".pem", "PRIVATE KEY-----"),
 ];
 
-fn read(file: &Path, max: u64) -> Vec<u8> {
+pub(super) fn read(file: &Path, max: u64) -> Vec<u8> {
     let mut content = Vec::new();
     if file.symlink_metadata().is_ok_and(|kind| kind.is_file()) {
         let _may_be_unreadable =
