@@ -14,7 +14,7 @@ import time
 from types import FrameType
 from typing import Any
 
-from manes._program import activation
+from manes._program import activation, seeds
 from manes._program.hooks import replace
 
 from manes_native import strands
@@ -85,6 +85,8 @@ def _seconds() -> float:
 
 
 def _count(is_steady: bool, is_in_ns: bool, real: Any) -> Any:
+    if not (strands.first or is_steady):
+        seeds.note()
     if not (strands.first and _is_own((caller := sys._getframe(1)).f_code.co_filename)):
         return real()
     now, offset = _read(caller), _offset if is_steady else 0

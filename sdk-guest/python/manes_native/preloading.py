@@ -7,13 +7,12 @@ import warnings
 from collections.abc import Iterator
 from typing import Any, NoReturn
 
-from manes._program import rehearsal
+from manes._program import rehearsal, seeds
 from manes._program.hooks import replace
 from manes._program.rehearsal import answers
 
 from manes_native import heritage
 
-_REHEARSAL = "(rehearsal)"
 #: Begins an argument that says why a package is imported in each turn.
 _NOTE = "note:"
 #: The variables with which the host has started the process.
@@ -24,22 +23,22 @@ def run(plan: dict[str, Any], is_parent: bool) -> None:
     """The arguments of the process name the packages that have turned out to be unfit for an early import."""
     wanted = [each for each in plan["imports"] if _package(each) not in sys.argv[1:]]
     given = heritage.descriptors() if is_parent else {}
-    with _variables(plan["variables"]) as unknown:
+    with _variables(plan["variables"]) as unknown, seeds.watching() as seeded:
         for target in wanted:
             with heritage.postponing_threads() if is_parent else contextlib.nullcontext():
                 _import(*target.partition(":")[::2])
-            if unknown or (is_parent and heritage.has_threads()):
+            if unknown or (is_parent and (seeded or heritage.has_threads())):
                 _start_again_without(_package(target))
             if is_parent and (shared := heritage.inseparable(given)):
                 package = _package(target)
                 why = f"each turn imports {package} anew, which is slower, because that import opens {shared}"
                 _start_again_without(package, _NOTE + why)
-        if is_parent and _REHEARSAL not in sys.argv:
+        if is_parent and seeds.REHEARSAL not in sys.argv:
             replace(answers, _room_mib=lambda: sys.maxsize)
             with warnings.catch_warnings(action="ignore"):
                 rehearsal.run(wanted)
-            if unknown or heritage.has_threads() or heritage.inseparable(given):
-                _start_again_without(_REHEARSAL)
+            if unknown or seeded or heritage.has_threads() or heritage.inseparable(given):
+                _start_again_without(seeds.REHEARSAL)
 
 
 def notes() -> list[str]:

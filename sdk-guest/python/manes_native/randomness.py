@@ -9,14 +9,15 @@ import tempfile
 import uuid
 from typing import Any
 
-from manes._program import fresh, generators, later
+from manes._program import fresh, generators, later, seeds
 from manes._program.hooks import after_import, replace
 
 from manes_native import channel, strands
 from manes_native.wrapping import wrap
 
 #: These modules only pass a request for random values on.
-_BETWEEN = {__name__, fresh.__name__, generators.__name__, later.__name__, "random", "secrets", "tempfile", "uuid"}
+_BETWEEN = {__name__, "random", "secrets", "tempfile", "uuid"}
+_BETWEEN |= {each.__name__ for each in (fresh, generators, later, seeds)}
 #: True if the program has chosen the sequence of the module ``random``.
 _is_chosen = False
 #: The generators without a chosen seed that libraries have taken from numpy before the event.
@@ -58,6 +59,7 @@ def _adapt_ids(module: Any) -> None:
     """LangChain and litellm take the ids of messages from machine code."""
 
     def create(own: Any, real: Any, /, *given: Any, **named: Any) -> Any:
+        seeds.note()
         is_plain = all(each is None for each in (*given, *named.values()))
         return module.UUID(str(own())) if strands.first and is_plain else real(*given, **named)
 
@@ -86,6 +88,7 @@ def _derive(consumer: str, size: int) -> bytes:
 
 
 def _urandom(real: Any, size: int) -> Any:
+    seeds.note()
     is_real = not strands.first or channel.opening.get("real_random") or size < 0
     return real(size) if is_real else _derive(_consumer(), size)
 
@@ -100,6 +103,7 @@ def _generator() -> random.Random:
 
 
 def _draw(name: str, real: Any, /, *given: Any, **named: Any) -> Any:
+    seeds.note()
     return (real if _is_chosen or not strands.first else getattr(_generator(), name))(*given, **named)
 
 

@@ -43,6 +43,8 @@ class Component:
         self._native = native.packages(installed)
         #: The packages for which there is no room.
         self._dropped: set[str] = set()
+        #: The top modules that each event imports itself.
+        self._late: list[str] = []
 
     def is_current(self) -> bool:
         """Returns whether the last build has the same packages, and has imported all modules."""
@@ -81,7 +83,10 @@ class Component:
             for each in packages:
                 if (tops := self._native.get(each.name)) and report["broken"].keys() >= set(tops):
                     (self._work / f"{each.digest}.broken").touch()
-            if not is_trial:
+            for name, module in report["seeded"].items():
+                print(f"{module} takes a random value or the time at its import, so the snapshot leaves out {name}")
+                self._late.append(name)
+            if not is_trial and not report["seeded"]:
                 break
             for mark in marks:
                 mark.touch()
@@ -190,6 +195,7 @@ class Component:
             left_out += tops
         plan |= {
             "installed": self._outermost_modules(),
+            "late": self._late,
             "native": reasons,
             "left_out": [*left_out, *sorted(reasons.keys() & native.LACKING)],
         }

@@ -14,7 +14,7 @@ from manes._program import activation, later
 from manes._program.hooks import after_import, replace
 
 _DRAWS = "draws a random value"
-_OF_UUID_UTILS = ("_uuid4_int", "_uuid7_int", "getnode", "uuid1", "uuid4", "uuid6", "uuid7", "uuid8")
+OF_UUID_UTILS = ("_uuid4_int", "_uuid7_int", "getnode", "uuid1", "uuid4", "uuid6", "uuid7", "uuid8")
 
 _real_seed, _real_state = random.Random.seed, random.Random.getstate
 #: The generators with a seed from the system. One with a chosen seed has to keep its sequence.
@@ -29,6 +29,11 @@ def watch() -> None:
     replace(random, seed=random._inst.seed, getstate=random._inst.getstate)
     if not activation.is_native:
         after_import("uuid_utils", _watch_ids)
+
+
+def is_unseeded(generator: random.Random) -> bool:
+    """Returns whether its seed comes from the system."""
+    return generator is random._inst or generator in _unseeded
 
 
 def skip_next_seed() -> None:
@@ -102,7 +107,7 @@ def _state(self: random.Random) -> tuple[Any, ...]:
 
 
 def _watch_ids(module: ModuleType) -> None:
-    replace(module, **{name: _Ids(vars(module)[name]) for name in _OF_UUID_UTILS if name in vars(module)})
+    replace(module, **{name: _Ids(vars(module)[name]) for name in OF_UUID_UTILS if name in vars(module)})
 
 
 class _Ids:

@@ -25,6 +25,7 @@ from manes._program import (
     placeholders,
     readings,
     scratch,
+    seeds,
     system,
     threads,
     withheld,
@@ -52,21 +53,25 @@ def prepare(folder: Path) -> dict[str, object]:
     if _started.tool_calls:
         __import__("manes._program.own.setup")
     hooks.after_import("langgraph.pregel._utils", graphs.cache_disassembly)
-    failed, sizes = _import_all(plan["imports"])
-    is_broken = bool(failed.keys() & plan["required"])
-    stops = is_broken or plan["is_trial"]
-    if not stops:
-        _keep_files([root for root in sys.path if root != str(folder)])
-    notes = [] if is_broken else rehearsal.run(plan["imports"])
+    early = [each for each in plan["imports"] if _package(each) not in plan["late"]]
+    with seeds.watching() as drawing:
+        failed, sizes, seeded = _import_all(early, drawing)
+        is_broken = bool(failed.keys() & plan["required"])
+        stops = is_broken or plan["is_trial"] or bool(seeded)
+        if not stops:
+            _keep_files([root for root in sys.path if root != str(folder)])
+        notes = [] if is_broken or seeded or seeds.REHEARSAL in plan["late"] else rehearsal.run(early)
+        if drawing:
+            seeded[seeds.REHEARSAL], stops = drawing[0], True
     loaded = {*sys.modules, *(each.replace(":", ".") for each in plan["imports"] - failed.keys())}
     report = {"failed": failed, "notes": notes, "loaded": sorted(loaded), "has_stopped": stops}
     report |= {"placeholders": _placeholders, "broken": imports.broken, "sizes": sizes}
-    report["wanted"] = sorted(imports.wanted)
+    report |= {"wanted": sorted(imports.wanted), "seeded": seeded}
     (folder / "report.json").write_text(json.dumps(report))
     if stops:
         os._exit(1)
-    if "langgraph.pregel" in sys.modules:
-        graphs.adapt()
+    if "langgraph.pregel" in sys.modules or plan["late"]:
+        hooks.after_import("langgraph.pregel", lambda _: graphs.adapt())
     readings.find(since)
     _seal(folder)
     return dict.fromkeys(["ManesAgentHandler010", "ManesProgramProgram010", "ManesProgramStart010"], exports.Exports)
@@ -85,17 +90,24 @@ def _adapt() -> None:
     patches.install()
 
 
-def _import_all(targets: list[str]) -> tuple[dict[str, Any], dict[str, int]]:
-    """Returns the failures, and the bytes by which each import has grown the heap."""
+def _package(target: str) -> str:
+    return target.replace(":", ".").partition(".")[0]
+
+
+def _import_all(targets: list[str], drawing: list[str]) -> tuple[dict[str, Any], dict[str, int], dict[str, str]]:
+    """Returns the failures, the bytes that each import has added to the heap, and the packages that fill ``drawing``."""
     from manes._program.rehearsal.answers import heap_end
 
-    failed, sizes, end = {}, {}, heap_end()
+    failed, sizes, seeded, end = {}, {}, {}, heap_end()
     for target in targets:
         if why := _import(target):
             failed[target] = why
+        if drawing:
+            seeded[_package(target)] = drawing[0]
+            drawing.clear()
         sizes[target] = max(heap_end() - end, 0)
         end += sizes[target]
-    return failed, sizes
+    return failed, sizes, seeded
 
 
 def _import(target: str) -> dict[str, Any] | None:

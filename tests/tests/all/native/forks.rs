@@ -48,6 +48,18 @@ def turn():
 }
 
 #[test]
+fn an_id_that_a_library_seeds_at_its_import_does_not_repeat() {
+    let library = "import os\nPREFIX = os.urandom(8).hex()\ndef turn():\n    return [PREFIX]\n";
+    let Some(project) = with_library(library) else {
+        return;
+    };
+    let _up = project.desk.up();
+    let [first, second] =
+        ["ada", "bob"].map(|user| project.run(&format!("--user {user}"), json!([])));
+    assert_ne!(first, second);
+}
+
+#[test]
 fn what_a_fork_cannot_separate_is_opened_in_each_turn() {
     let database = "STORE = sqlite3.connect(os.path.expanduser('~/a.db'), isolation_level=None)
 STORE.execute('create table if not exists seen (x)')
