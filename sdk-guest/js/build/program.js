@@ -21,6 +21,7 @@ import { bundleOwnCode, withoutComments } from './program/own.js';
 import { majorVersionOf } from './program/packages.js';
 import { checkModule } from './program/secrets.js';
 import { openToolchain } from './program/toolchain.js';
+import { checkImportedData } from './program/tracked.js';
 import { ownToolsOf } from './tools/index.js';
 
 const PROGRAM_MIB_MAX = 4;
@@ -34,6 +35,7 @@ async function buildSandboxed(main, ownTools) {
   if (ownTools.forGuest.advice) console.log(ownTools.forGuest.advice);
   for (const path of [...modules, ...ownTools.modules]) checkModule(path, main);
   const installed = tools.isServer ? packageAround(main) : undefined;
+  if (!installed) checkImportedData([...modules, ...ownTools.modules]);
   const readers = tools.isServer
     ? /^(node:)?(fs|module)\b/
     : /^(node:)?fs\b|^(fs-extra|(fast-|tiny)?glob(by)?$)|document_loaders\/fs\//;

@@ -2,9 +2,10 @@
 
 import fs from 'node:fs';
 import { homedir } from 'node:os';
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { warnOnce } from '../program/activation.js';
+import { digestOfName } from '../program/files/omitted.js';
 import { placesOf, program } from './layer/source.js';
 import { wrap } from './wrap.js';
 
@@ -14,6 +15,8 @@ const SETTINGS = /(config|settings).*\.json$|(\/config|\/\.\w+rc|\.(cfg|conf|env
 const { existsSync } = fs;
 /** @type {string[][] | undefined} */
 let withheld;
+/** @type {Array<[string, string, number[]]> | undefined} */
+let omitted;
 
 /** @param {string} path */
 function checkHome(path) {
@@ -27,6 +30,24 @@ function checkHome(path) {
   );
 }
 
+/** @type {(path: string, lists: boolean) => void} */
+function checkUntracked(path, lists) {
+  const cure = 'use `git add` or `include` for source, and grant a folder with data in `directories`';
+  omitted ??= Object.entries(program.omitted ?? {}).map(([name, digests]) => [
+    join(placesOf(`${name}/`)[0], sep),
+    name,
+    digests,
+  ]);
+  for (const [place, folder, digests] of omitted) {
+    if (!`${path}/`.startsWith(place)) continue;
+    const [name] = path.slice(place.length).split('/');
+    if (name ? digests.includes(digestOfName(name)) && !existsSync(place + name) : lists) {
+      const what = name ? join(folder, name) : `all files in ${folder}`;
+      warnOnce(`the program looks for ${what}, but gets only what Git tracks; ${cure}`);
+    }
+  }
+}
+
 /** @type {(target: unknown, lists: boolean, isDeep: boolean) => void} */
 function check(target, lists, isDeep) {
   const given =
@@ -34,6 +55,7 @@ function check(target, lists, isDeep) {
   if (typeof given !== 'string' || given.includes('/node_modules/')) return;
   const path = resolve(given);
   checkHome(path);
+  checkUntracked(path, lists);
   withheld ??= Object.entries(program.withheld).map((entry) => [placesOf(entry[0])[0], ...entry]);
   for (const [file, name, reason] of withheld) {
     const isBelow = isDeep ? file.startsWith(`${path}/`) : dirname(file) === path;

@@ -7,8 +7,10 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
+import { projectFiles } from '../build/native/files.js';
 import { dataFiles } from '../build/program/data.js';
 import { checkModule, mayHaveSecrets } from '../build/program/secrets.js';
+import { checkImportedData, trackedFiles } from '../build/program/tracked.js';
 import { digestOfName } from '../program/files/omitted.js';
 
 const EXAMPLES = createRequire(import.meta.url)('../../tests/providers.json');
@@ -19,6 +21,7 @@ beforeEach(() => {
   project = mkdtempSync(join(tmpdir(), 'manes-'));
   process.chdir(project);
   delete process.env.MANES_PRIVATE_PATHS;
+  delete process.env.MANES_INCLUDED;
 });
 
 afterEach(() => {
@@ -32,8 +35,14 @@ function write(path, text = path) {
   return path;
 }
 
-const naming = (paths, code = '') =>
+function track() {
+  execFileSync('git', ['init', '--quiet']);
+  execFileSync('git', ['add', '.']);
+}
+
+const packing = (paths, code = '') =>
   dataFiles('src/agent.js', { 'src/agent.js': code + JSON.stringify(paths) });
+const naming = (paths, code) => (track(), packing(paths, code));
 
 test('a program gets the data files that it names, but no secrets', () => {
   const wanted = ['data/keywords.csv', 'prompts/a.md', 'src/system.txt'];
@@ -64,15 +73,42 @@ test('data is left out for its content', () => {
   assert.deepEqual(naming([write('config.json', 'https://a.test:80/@me')]).leftOut, {});
 });
 
-test('data that Git ignores is left out, unless it ignores the source too', () => {
-  execFileSync('git', ['init', '--quiet']);
-  const paths = [write('data/a.md'), write('data/blå.md')];
-  const rules = [write('data/.gitignore', 'blå.md'), write('.gitignore', '')];
-  const { files, inputs } = naming(paths);
+test('data goes along only if Git tracks it, or the manifest lists it', () => {
+  const paths = [write('data/a.md'), write('data/blå.md'), write('stray.csv')];
+  assert.deepEqual(packing(paths).files, {});
+  write('.gitignore', 'blå.md\n*.csv');
+  const { files, leftOut, inputs } = naming(paths);
   assert.deepEqual(Object.keys(files), ['data/a.md']);
-  assert.deepEqual(new Set(inputs), new Set([...rules.map((path) => resolve(path)), 'data/a.md']));
-  write('.gitignore', '*');
-  assert.deepEqual(Object.keys(naming(paths).files), paths);
+  assert.match(leftOut.data, /include = \["data"\]/);
+  assert.ok(inputs.includes(resolve('.git/index')));
+  process.env.MANES_INCLUDED = [resolve('data'), resolve(write('.env'))].join('\n');
+  assert.deepEqual(Object.keys(packing([]).files), ['data/a.md', 'data/blå.md']);
+});
+
+test('a native program gets its modules, and neither the content nor the name of a stray file', (t) => {
+  const { mock } = t.mock.method(console, 'log', () => {});
+  const main = resolve(write('src/agent.js'));
+  const packed = () => projectFiles(main, trackedFiles([main]));
+  for (const path of ['prompts/a.md', 'src/bob.csv', 'data/bob.csv']) write(path);
+  assert.deepEqual(Object.keys(packed().files), ['src/agent.js']);
+  assert.match(mock.calls[0].arguments[0], /^data\/ is left out.*host = "data".*include = /);
+  write('.gitignore', '*.csv');
+  symlinkSync('data/bob.csv', 'link');
+  track();
+  process.env.MANES_INCLUDED = resolve(dirname(write('listed/a.csv')));
+  const { files, ...rest } = packed();
+  const wanted = ['.gitignore', 'listed/a.csv', 'prompts/a.md', 'src/agent.js'];
+  assert.deepEqual(Object.keys(files).sort(), wanted);
+  assert.doesNotMatch(JSON.stringify(rest), /bob/);
+});
+
+test('a computed import takes no untracked data', () => {
+  const main = write('agent.js', "import './a.json'; import(`./users/${name}.json`);");
+  checkImportedData([main, write('a.json')]);
+  const modules = [main, write('users/bob.json')];
+  assert.throws(() => checkImportedData(modules), /would store users\/bob\.json/);
+  track();
+  checkImportedData(modules);
 });
 
 test('the paths of the host are neither data nor modules', () => {

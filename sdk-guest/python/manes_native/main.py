@@ -63,7 +63,9 @@ def _adapt_layer() -> None:
     replace(_started, ready=lambda number: interfaces.started[number].ready(_started.waiting), report=lambda _: None)
     replace(exchange, _wait=_wait, _silence=lambda url: channel.Request("http.silence", [url]).result())
     replace(scheduler, finish=background.finish)
-    failures._HINTS[ModuleNotFoundError] = "install its package into the project's virtual environment"
+    failures._HINTS[ModuleNotFoundError] = (
+        "install its package into the project's virtual environment, or list a module of your own in `include`"
+    )
     failures._HINTS[FileNotFoundError] = "if it is the host's, grant it with `directories` in `[agent.NAME.native]`"
     if sys.version_info < (3, 13):
         replace(variables, locals_of=_Locals)

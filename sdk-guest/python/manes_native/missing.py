@@ -57,6 +57,8 @@ def _inside(path: object) -> str:
 def _warn(what: str, folder: str, why: str) -> None:
     grant = f'`directories = [{{ host = "{folder[1:] or "FOLDER"}", access = "read" }}]` in `[agent.NAME.native]`'
     cure = f"grant its folder with {grant}" if folder[1:] else f"move it into a folder, and grant that with {grant}"
+    if why == withheld.UNTRACKED:
+        cure += ". If it is source, use `git add`, or list it in `include`"
     activation.warn_once(f"the program did not get {what}{activation.place()}, as {why}; {cure}")
 
 

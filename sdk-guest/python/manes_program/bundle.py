@@ -4,8 +4,6 @@ import base64
 import json
 import os
 import re
-import shutil
-import subprocess
 import zlib
 from collections.abc import Iterable, Iterator
 from itertools import islice
@@ -14,12 +12,13 @@ from pathlib import Path
 from manes_program import Problem, private
 from manes_program.libraries import uses
 from manes_program.sources import Sources, walk
+from manes_program.tracked import Tracked, line_for
 
 TEXT_BYTES_MAX = 4 << 20
 DATA_BYTES_MAX = 1 << 20
 #: The most files of a project about which a program can warn.
 WITHHELD_MAX = 5000
-PACKED = "in the program"
+PACKED, UNTRACKED = "in the program", "left out, as Git does not track them"
 
 _DATA = re.compile(
     r"\.(cfg|conf|csv|gql|graphql|html|ini|j2|jinja2?|jpe?g|jsonl?|mdx?|mustache|pdf|png|prompt"
@@ -30,13 +29,27 @@ _DATA = re.compile(
 def pack(sources: Sources, own: object = None) -> tuple[str, list[Path]]:
     """Returns what ``manes._program.exports`` loads, and the files that this text depends on."""
     private.check_modules(sources)
-    verdicts = data_files(sources)
+    tracked = Tracked(sources)
+    verdicts = data_files(sources, tracked)
+    for problem in tracked.problems[:1] if UNTRACKED in verdicts else ():
+        print(problem)
     for verdict, judged in verdicts.items():
-        print(f"data files {verdict}: {listed(sources, judged)}")
+        print(f"data files {verdict}: {listed(sources, judged)}{cure(sources, verdict, judged)}")
     files = [*sorted(sources.outlines), *verdicts.get(PACKED, [])]
-    named = [file for judged in verdicts.values() for file in judged]
-    rules = {rule for file in named for rule in _ignore_files(file)}
-    return _text(sources, files, own), [*files, *sorted(rules)]
+    folders = {each for top in tracked.listed for file in walk(top) for each in file.parents if top in each.parents}
+    lists = [*tracked.inputs, *tracked.listed, *sorted(folders)] if verdicts or tracked.listed else []
+    return _text(sources, files, own), [*files, *lists]
+
+
+def cure(sources: Sources, verdict: str, files: list[Path]) -> str:
+    """Returns the end of a message, with the lines that make untracked files available."""
+    if verdict != UNTRACKED:
+        return ""
+    paths = sorted({file if file.parent == sources.project else file.parent for file in files})
+    folders = (path.relative_to(sources.project).as_posix() for path in paths if path.is_dir())
+    grants = ", ".join(f'{{ host = "{name}", guest = "/{name}", access = "read" }}' for name in folders)
+    grant = f"grant data with `directories = [{grants}]`" if grants else "move data into a folder in `directories`"
+    return f"; {grant}, or store source with `git add` or {line_for(paths)}"
 
 
 def listed(sources: Sources, files: list[Path]) -> str:
@@ -104,21 +117,21 @@ def _withheld(sources: Sources, files: list[Path]) -> set[Path]:
     return found | ({file.parent for file in found} - code)
 
 
-def data_files(sources: Sources) -> dict[str, list[Path]]:
-    """Returns the data files that the program names, by the decision about them."""
-    named = sorted(_named(sources), key=lambda file: (file.stat().st_size, file))
-    ignored, room = _ignored(sources, named), DATA_BYTES_MAX
+def data_files(sources: Sources, tracked: Tracked) -> dict[str, list[Path]]:
+    """Returns the data files that the program names or the manifest lists, by the decision about them."""
+    named, room = set(_named(sources)), DATA_BYTES_MAX
     verdicts: dict[str, list[Path]] = {}
-    for file in named:
+    wanted = {*named, *_included(sources, tracked)}
+    for file in sorted(wanted, key=lambda each: (each not in named, each.stat().st_size, each)):
         name = file.relative_to(sources.project).as_posix()
-        if not _DATA.search(name):
+        if not _DATA.search(name) and not tracked.lists(file):
             verdict = "left out, as this kind of file needs `directories`"
         elif file.stat().st_size > room:
             verdict = "left out, as data over 1 MiB needs `directories`"
-        elif file in ignored:
-            verdict = "left out, as Git ignores them"
         elif private.may_have_secret(name, file.read_bytes()):
             verdict = "left out, as they may have secrets"
+        elif file not in tracked:
+            verdict = UNTRACKED
         else:
             verdict = PACKED
             room -= file.stat().st_size
@@ -147,6 +160,17 @@ def _named(sources: Sources) -> Iterator[Path]:
             yield file
 
 
+def _included(sources: Sources, tracked: Tracked) -> Iterator[Path]:
+    """Yields the listed files, except for modules and private files."""
+    reserved = private.of_the_host()
+    for top in tracked.listed:
+        for file in walk(top) if top.is_dir() else [top]:
+            is_private = file.name.startswith((".env", "manes.")) or any(map(file.is_relative_to, reserved))
+            is_own = file.is_relative_to(sources.project) and file.is_file() and not file.is_symlink()
+            if is_own and not is_private and file not in sources.outlines:
+                yield file
+
+
 def _files(sources: Sources) -> Iterator[Path]:
     """Yields the files of the project, except for hidden, installed and private ones."""
     reserved = private.of_the_host()
@@ -160,24 +184,3 @@ def _files(sources: Sources) -> Iterator[Path]:
 def _end(path: str) -> str:
     """Returns the last part of a path that is not a pattern."""
     return next((part for part in reversed(path.split("/")) if part and "*" not in part), "")
-
-
-def _ignore_files(file: Path) -> Iterator[Path]:
-    for folder in file.parents:
-        if (rules := folder / ".gitignore").is_file():
-            yield rules
-        if (folder / ".git").exists():
-            return
-
-
-def _ignored(sources: Sources, files: list[Path]) -> set[Path]:
-    if not files or not shutil.which("git"):
-        return set()
-    paths = b"\0".join(map(bytes, [sources.source, *files]))
-    command = ["git", "check-ignore", "-z", "--stdin"]
-    found = subprocess.run(
-        command, input=paths, cwd=sources.project, capture_output=True, check=False
-    )
-    ignored = {Path(os.fsdecode(path)) for path in found.stdout.split(b"\0")}
-    # If the whole project is ignored, that says nothing about a file.
-    return set() if sources.source in ignored else ignored

@@ -14,6 +14,7 @@ from manes_program.outline import Need
 from manes_program.packages import Installed
 from manes_program.sources import Sources, walk
 from manes_program.syntax import required
+from manes_program.tracked import Tracked
 
 #: The host refuses a folder that contains the ledger.
 _WHOLE_PROJECT = ', which also shows it .env, and needs `ledger = "/A/FOLDER/OUTSIDE"` at the top of manes.toml'
@@ -41,9 +42,11 @@ def of(sources: Sources, installed: Installed) -> dict[str, list[str]]:
     reasons = fit.misfits(sources, installed, suspects)
     sockets = [f"{each}; {_CONNECT}" for each in reasons if each.endswith(fit.SOCKETS)]
     of_sandbox = _unusable(sources, suspects)
-    for verdict, files in bundle.data_files(sources).items():
+    for verdict, files in bundle.data_files(sources, Tracked(sources)).items():
         if verdict != bundle.PACKED:
-            of_sandbox.append(f"{bundle.listed(sources, files)}: {verdict}")
+            (found if verdict == bundle.UNTRACKED else of_sandbox).append(
+                f"{bundle.listed(sources, files)}: {verdict}{bundle.cure(sources, verdict, files)}"
+            )
         if "`directories`" in verdict:
             reasons.append(f"{bundle.listed(sources, files)}: the sandbox does not pack such data")
     of_sandbox += _databases(sources)

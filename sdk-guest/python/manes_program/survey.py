@@ -12,6 +12,7 @@ from manes_program.clients import Clients
 from manes_program.entries import commands
 from manes_program.sources import Sources
 from manes_program.syntax import calls_in, keyword, last_name, literal, nodes_in
+from manes_program.tracked import Tracked
 
 _MODEL_IN_DATA = re.compile(r"^[\s\"-]*(?:llm|model)\"?\s*[:=]\s*[\"']?([\w.:/-]+)", re.MULTILINE)
 #: The classes of LlamaIndex and LangChain, which have the same default model.
@@ -53,7 +54,8 @@ def of(sources: Sources) -> dict[str, object]:
     )
     # Some tools of libraries read the variable of their service.
     services = {word.lower() for name in words for word in re.findall("^[A-Z][a-z]+", name or "")}
-    data = bundle.data_files(sources).get(bundle.PACKED, [])
+    verdicts = bundle.data_files(sources, Tracked(sources))
+    data = [*verdicts.get(bundle.PACKED, []), *verdicts.get(bundle.UNTRACKED, [])]
     has_mcp = any("mcp" in " ".join(each.targets).lower() for each in sources.imports)
     variables = sorted({*(name for node in nodes for name in _variables(node)), *_computed(sources)})
     texts = [text for tree in trees for text in _texts(tree)]

@@ -44,6 +44,10 @@ class Native:
             (self.project / name).parent.mkdir(parents=True, exist_ok=True)
             (self.project / name).write_text(textwrap.dedent(text))
 
+    def track(self, *names):
+        for words in (["init", "-q"], ["add", "--", *(names or [".", ":!.venv"])]):
+            subprocess.run(["git", *words], cwd=self.project, check=True)
+
     def install(self, name, text):
         self.write({self.site / f"{name}.py": text, self.site / f"{name}-1.0.dist-info/RECORD": f"{name}.py,,"})
         self.write({self.site / f"{name}-1.0.dist-info/METADATA": f"Name: {name}"})

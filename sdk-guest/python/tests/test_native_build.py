@@ -1,7 +1,6 @@
 """What a native program gets of its project."""
 
 import json
-import subprocess
 
 import pytest
 from native_host import Native
@@ -28,21 +27,26 @@ def test_the_copy_has_the_project_without_its_secrets(native, capfd):
     native.write(wanted | hidden | {".gitignore": "*.db\ndata\nlocal.py", "../elsewhere": "a"})
     for name, target in (("a.txt", ".env"), ("b.txt", "../elsewhere"), ("c.txt", "vault/a"), ("skills/loop", "..")):
         (native.project / name).symlink_to(target)
-    subprocess.run(["git", "init", "-q"], cwd=native.project, check=True)
+    (native.project / "d.txt").symlink_to("old.db")
+    native.track()
+    native.write({"stray.csv": "a", "skills/stray.md": "a"})
     native.build(
         "open('ran', 'w')\ndef f(): return '.claude', 'shop.db', 'data', '.env', '.netrc'",
         MANES_PRIVATE_PATHS=f"{native.project}/vault",
         MANES_OUTSIDE_FOLDERS=f"{native.project}/mounted",
+        MANES_INCLUDED=f"{native.project}/shop.db",
     )
-    assert set(native.program["files"]) == {"agent.py", *wanted}
-    assert "shop.db is stored in the ledger although Git ignores it" in capfd.readouterr().out
+    assert set(native.program["files"]) == {"agent.py", ".gitignore", *wanted}
+    said = capfd.readouterr().out
+    assert all(part in said for part in ["data/ is left out", '{ host = "data"', 'include = ["data"]', "stray.csv"])
     assert not (native.project / "ran").exists()
     inputs = (native.folder / "a.inputs").read_text().splitlines()
-    assert {f"{native.project}/{name}" for name in ("skills", "shop.db", "db.yaml")} <= set(inputs)
+    assert {f"{native.project}/{name}" for name in ("skills", "shop.db", "db.yaml", ".git/index")} <= set(inputs)
 
 
 def test_a_search_for_what_is_left_out_warns(native):
     native.write({f"{name}/secret.txt": "a" for name in "abcde"})
+    native.track()
     native.build("""
         import glob, pathlib, shutil, sqlite3, subprocess
         def f(text):
@@ -88,8 +92,7 @@ def test_a_granted_folder_causes_no_warning(native):
 def test_hidden_files_that_git_tracks_are_copied(native):
     tracked = {".flake8": "a", ".github/a.yml": "a", ".netrc": "a", ".dev.vars": "a", ".tool": KEY}
     native.write(tracked | {".github/local": "a", ".local": "a"})
-    for command in (["init", "-q"], ["add", *tracked]):
-        subprocess.run(["git", *command], cwd=native.project, check=True)
+    native.track(*tracked)
     native.build("def f(): pass")
     assert set(native.program["files"]) == {"agent.py", ".flake8", ".github/a.yml"}
 
@@ -97,3 +100,30 @@ def test_hidden_files_that_git_tracks_are_copied(native):
 def test_settings_are_found_beside_a_main_guard(native):
     native.build("import os\nos.environ['A'] = 'b'\nimport json\ndef f(): pass\nif __name__ == '__main__': f()")
     assert json.loads(native.program["code"]["plan.json"]["text"])["variables"] == [["A", "b", False]]
+
+
+def test_without_git_only_imports_and_listed_files_are_copied(native):
+    wanted = ["lib/used.py", "prompts/a/b.md"]
+    native.write(dict.fromkeys([*wanted, "lib/unused.py", "lib/dump.json", "prompts/.b.md.swp", "data/a.csv"], ""))
+    native.build("import lib.used\ndef f(text): open('data/a.csv')", MANES_INCLUDED=f"{native.project}/prompts")
+    assert set(native.program["files"]) == {"agent.py", *wanted}
+    assert "did not get data/a.csv (agent.py:2), as Git does not track it" in native.turn().warnings
+
+
+@pytest.mark.parametrize(
+    ("value", "is_shared"),
+    [
+        ("os.urandom(8)", False),
+        ("uuid.uuid4()", False),
+        ("random.random()", False),
+        ("random.Random().randrange(2**64)", False),
+        ("time.time_ns()", False),
+        ("random.Random(1).random(), random.Random(), tempfile.mktemp()", True),
+    ],
+)
+def test_turns_share_no_import_that_has_taken_a_seed(native, value, is_shared):
+    native.install("ids", f"import os, random, tempfile, time, uuid\nSEED = {value}")
+    native.install("shop", "import ids")
+    native.build("import shop, ids\ndef f(text): return repr(ids.SEED)")
+    with native.forking():
+        assert (native.turn(seed="1").text == native.turn(seed="2").text) == is_shared

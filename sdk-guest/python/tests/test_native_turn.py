@@ -113,6 +113,7 @@ def test_a_process_without_the_rules_warns(native, method):
 
 def test_files_are_kept_or_named(native):
     native.write({"old.txt": "a"})
+    native.track()
     native.build("""
         import subprocess
         notes = open("notes.txt", "a")

@@ -11,9 +11,11 @@ ANSWER = "\ndef answer(data): ...\n"
 
 
 class Project:
+    uses_git = True
+
     def __init__(self, folder):
         self.folder, self.snapshots, self.failed = folder, 0, lambda: {}
-        self.placeholders, self.mib, self.wanted = {}, {}, []
+        self.placeholders, self.mib, self.wanted, self.seeding = {}, {}, [], []
         self.write({".manes/world.wit": ""})
 
     def write(self, files):
@@ -33,6 +35,8 @@ class Project:
         self.imported = list(plan["imports"])
         self.staged = {each.name for each in (work / "lib/site-packages").iterdir()} - {"manes"}
         report = {"failed": self.failed(), "notes": [], "wanted": self.wanted, "loaded": self.imported}
+        report["seeded"] = {name: name for name in self.seeding if name not in plan["late"]}
+        self.late = plan["late"]
         report |= {"placeholders": self.placeholders, "broken": self.placeholders}
         sizes = {name: mib << 20 for name, mib in self.mib.items() if name not in plan["left_out"]}
         (work / "entry/report.json").write_text(json.dumps(report | {"sizes": sizes}))
@@ -43,6 +47,8 @@ class Project:
 
     def build(self, text, source="agent.py", function="answer"):
         self.write({source: text})
+        for words in (["init", "-q"], ["add", "--", ".", ":!.venv", ":!.manes"]) if self.uses_git else ():
+            subprocess.run(["git", *words], cwd=self.folder, check=True)
         out = self.folder / ".manes/out.wasm"
         commands.build(self.folder, source, function, out.with_name("world.wit"), out)
         return json.loads(out.with_suffix(".program").read_text())
@@ -52,6 +58,7 @@ class Project:
 def project(tmp_path, monkeypatch):
     project = Project(tmp_path)
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
+    monkeypatch.setenv("MANES_PROJECT", str(tmp_path))
     monkeypatch.setenv("MANES_HOME", str(tmp_path / ".home"))
     monkeypatch.setattr(interpreter, "snapshot", project.snapshot)
     return project
@@ -122,11 +129,27 @@ def test_named_data_goes_along_but_no_secret(project, monkeypatch):
     left_out |= {"manes.toml": "", "db.yaml": "url: postgres://ada:pw@db/shop"}
     monkeypatch.setenv("MANES_PRIVATE_PATHS", f"{project.folder}/bank.txt\n{project.folder}/live\n")
     project.write(left_out | {"prompts/a.md": "", "b.txt": "", "c.txt": "", ".gitignore": "local*"})
-    subprocess.run(["git", "init", "-q", project.folder], check=True)
     program = project.build(repr([*left_out, "prompts/*.md", "./b.txt"]) + ANSWER)
     assert set(program["texts"]) == {"/agent.py", "/prompts/a.md", "/b.txt"}
     inputs = (project.folder / ".manes/out.inputs").read_text().splitlines()
-    assert inputs == [f"{project.folder}{name}" for name in [*program["texts"], "/.gitignore"]]
+    assert set(inputs) == {f"{project.folder}{name}" for name in [*program["texts"], "/.git/index"]}
+
+
+def test_without_git_data_has_to_be_listed(project, monkeypatch, capsys):
+    project.uses_git = False
+    project.write(dict.fromkeys(["customers.csv", "data/a.md", "prompts/a.odd", "prompts/token.json", ".env"], "a"))
+    monkeypatch.setenv("MANES_INCLUDED", f"{project.folder}/prompts\n{project.folder}/.env")
+    program = project.build('open("customers.csv"), open("data/a.md")' + ANSWER)
+    assert set(program["texts"]) == {"/agent.py", "/prompts/a.odd"}
+    said = capsys.readouterr().out
+    assert 'include = ["customers.csv", "data"]' in said and '{ host = "data", guest = "/data"' in said
+
+
+def test_a_library_that_takes_a_seed_stays_out_of_the_snapshot(project):
+    project.install("shop")
+    project.seeding = ["shop"]
+    project.build("import shop" + ANSWER)
+    assert project.late == ["shop"] and project.staged == {"shop"}
 
 
 @pytest.mark.parametrize(

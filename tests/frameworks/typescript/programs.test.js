@@ -136,7 +136,7 @@ test('a source in a folder gets its siblings and prompts, but no file that a com
   const list = readdirSync(build, { recursive: true }).find((name) => name.endsWith('.inputs'));
   const inputs = readFileSync(join(build, list), 'utf8').trimEnd().split('\n');
   assert.deepEqual(
-    inputs.filter((path) => !path.endsWith('.gitignore')).sort(),
+    inputs.filter((path) => !path.endsWith('.git/index')).sort(),
     ['prompts', 'src', 'src/agent.ts', ...Object.keys(packed)]
       .map((path) => join(folder, path))
       .sort(),

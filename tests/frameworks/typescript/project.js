@@ -17,6 +17,9 @@ const env = {
 export const folder = mkdtempSync(join(target, 'frameworks/typescript/project-'));
 process.on('exit', () => rmSync(folder, { recursive: true }));
 
+const git = (...words) => spawnSync('git', words, { cwd: folder });
+git('init', '--quiet');
+
 /** Returns the folder that `manes setup js` has installed. */
 export function toolchain() {
   const tools = join(env.MANES_HOME, 'tools');
@@ -54,12 +57,15 @@ export function program(
   });
 }
 
-export const manes = (...command) =>
-  spawnSync(binary, command, {
+/** A program gets only the files that Git tracks, so this adds all of them first. */
+export function manes(...command) {
+  git('add', '--', '.', ':!.manes', ':!node_modules');
+  return spawnSync(binary, command, {
     cwd: folder,
     env: { ...env, GRANTED: 'yes', HIDDEN: 'no' },
     encoding: 'utf8',
   });
+}
 
 /** Returns the output of a command that must succeed. */
 export function output(...command) {

@@ -236,6 +236,7 @@ fn every_key_is_described_and_every_example_of_the_schema_holds() {
                     "store_index",
                     "keep",
                     "env_file",
+                    "include",
                 ]
                 .contains(&key.as_str())
                 {

@@ -78,6 +78,10 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = [".env"]))]
     pub env_file: Option<PathBuf>,
+    /// Files and folders that are [stored with the program](reference/programs.md#builds) although Git does not track them.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["prompts"]]))]
+    pub include: Vec<PathBuf>,
     /// The code of `function` that runs [outside of the sandbox](#agentnameoutside).
     #[serde(default)]
     pub outside: Option<OutsideSection>,
@@ -233,6 +237,7 @@ impl AgentSection {
             store_index: Vec::new(),
             keep: Vec::new(),
             env_file: None,
+            include: Vec::new(),
             outside: None,
             native: None,
             model_names: BTreeMap::new(),

@@ -48,13 +48,14 @@ impl McpSection {
         let is_for_url =
             !self.headers.is_empty() || self.client_id.is_some() || !self.scopes.is_empty();
         let is_for_source = !(self.args.is_empty()
+            && self.include.is_empty()
             && self.http.is_empty()
             && self.secrets.is_empty()
             && self.limits.changed().is_empty());
         match self.url {
             _ if is_for_source => Err(Invalid::key(
                 "command",
-                "`args`, `http`, `secrets` and `limits` are for a server with `source`; write the arguments of a program in `command`",
+                "`include`, `args`, `http`, `secrets` and `limits` are for a server with `source`; write the arguments of a program in `command`",
             )),
             Some(_) if self.is_confined() || self.cwd.is_some() => Err(Invalid::key(
                 "url",

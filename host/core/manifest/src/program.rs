@@ -55,6 +55,7 @@ impl AgentSection {
             store_index: Vec::new(),
             keep: Vec::new(),
             env_file: None,
+            include: Vec::new(),
             outside: None,
             native: None,
             model_names: BTreeMap::new(),
@@ -126,6 +127,7 @@ impl AgentSection {
             ("store_index", !self.store_index.is_empty()),
             ("keep", !self.keep.is_empty()),
             ("env_file", self.env_file.is_some()),
+            ("include", !self.include.is_empty()),
             ("outside", self.outside.is_some()),
             ("native", self.native.is_some()),
         ];

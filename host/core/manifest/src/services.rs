@@ -105,6 +105,9 @@ pub struct McpSection {
     /// The arguments of a server with `source`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub args: Vec<String>,
+    /// Files and folders that are stored with a server with `source` although Git does not track them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub include: Vec<PathBuf>,
     /// The requests that a server with `source` may send, written as for an agent.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub http: Vec<HttpGrant>,

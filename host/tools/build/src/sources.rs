@@ -64,6 +64,8 @@ pub struct BuildTarget {
     pub is_native: bool,
     /// The paths that must stay out of that program.
     pub(crate) private: Vec<PathBuf>,
+    /// The paths that are a part of that program even if Git does not track them.
+    pub(crate) included: Vec<PathBuf>,
     /// The names in the `.env` of that program, which gets a warning if it misses one of these variables.
     pub(crate) dotenv: Vec<String>,
     /// The folders that are granted to its code outside of the sandbox.
@@ -132,6 +134,7 @@ impl BuildTarget {
                 .function
                 .map(|_| program::private_paths(manifest))
                 .unwrap_or_default(),
+            included: program::included(manifest, files.name),
             dotenv: files
                 .function
                 .map(|_| program::dotenv_names(&[&manifest.folder, &project]))

@@ -5,11 +5,12 @@ import { dirname, join, relative, resolve, sep } from 'node:path';
 import { packageAround } from '../program/installed.js';
 import { majorVersionOf } from '../program/packages.js';
 import { checkModule } from '../program/secrets.js';
+import { checkImportedData, trackedFiles, upwards } from '../program/tracked.js';
 import { bundleBinding } from './binding.js';
 import { bundleCode } from './code.js';
 import { projectFiles } from './files.js';
 import { portable } from './links.js';
-import { upwards, workspaceFiles } from './workspace.js';
+import { workspaceFiles } from './workspace.js';
 
 const manifest = realpathSync(process.env.MANES_PROJECT || '.');
 
@@ -45,10 +46,17 @@ const packagesOf = (files) =>
 export async function buildNative(tools, main, name, ownTools) {
   const { code, links, modules, ...described } = await bundleCode(tools, main, name, ownTools);
   for (const path of [...modules, ...ownTools.modules]) checkModule(path, main);
-  const { files, inputs, ...layout } = projectFiles(main);
+  checkImportedData([...modules, ...ownTools.modules]);
+  // Node reads these to load a module.
+  const descriptions = modules
+    .flatMap((path) => upwards(dirname(resolve(path))))
+    .map((folder) => join(folder, 'package.json'));
+  const tracked = trackedFiles([...modules, ...ownTools.modules, ...new Set(descriptions)]);
+  const { files, inputs, ...layout } = projectFiles(main, tracked);
   const asking = modules.filter((path) => code.includes(`__manes.meta(${JSON.stringify(path)})`));
-  const workspace = workspaceFiles(main, asking, manifest);
+  const workspace = workspaceFiles(main, asking, manifest, tracked);
   Object.assign(layout.withheld, workspace.withheld);
+  Object.assign(layout.omitted, workspace.omitted);
   for (const [path, reason] of Object.entries(layout.withheld))
     if (/secrets|MiB|link/.test(reason))
       console.log(`leaving out ${path}, as ${reason.split(';')[0]}`);

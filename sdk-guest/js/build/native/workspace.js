@@ -2,13 +2,8 @@
 
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
+import { upwards } from '../program/tracked.js';
 import { GRANT, projectFiles } from './files.js';
-
-/** @type {(folder: string) => string[]} Returns it with all folders around it. */
-export const upwards = (folder) => [
-  folder,
-  ...(dirname(folder) === folder ? [] : upwards(dirname(folder))),
-];
 
 /**
  * Returns the `files` of the `neighbours`, by their paths beside the binding.
@@ -16,8 +11,9 @@ export const upwards = (folder) => [
  * @param {string} main The absolute path of the source.
  * @param {string[]} modules Those that ask for their own place.
  * @param {string} manifest Its folder.
+ * @param {import('../program/tracked.js').Tracked} tracked
  */
-export function workspaceFiles(main, modules, manifest) {
+export function workspaceFiles(main, modules, manifest, tracked) {
   const project = process.cwd();
   const around = upwards(project);
   const folders = modules
@@ -26,16 +22,17 @@ export function workspaceFiles(main, modules, manifest) {
       const own = upwards(dirname(resolve(path))).filter((folder) => !around.includes(folder));
       return own.find((folder) => existsSync(join(folder, 'package.json'))) ?? own.at(-1) ?? [];
     });
-  /** @type {{ files: Record<string, object>, withheld: Record<string, string>, inputs: string[], neighbours: Array<{ path: string, real: string }> }} */
-  const all = { files: {}, withheld: {}, inputs: [], neighbours: [] };
+  /** @type {{ files: Record<string, object>, withheld: Record<string, string>, omitted: Record<string, number[]>, inputs: string[], neighbours: Array<{ path: string, real: string }> }} */
+  const all = { files: {}, withheld: {}, omitted: {}, inputs: [], neighbours: [] };
   for (const real of new Set(folders)) {
     const path = relative(project, real);
     const number = all.neighbours.push({ path, real }) - 1;
     process.chdir(real);
-    const { files, withheld, inputs } = projectFiles(main);
+    const { files, withheld, omitted, inputs } = projectFiles(main, tracked);
     process.chdir(project);
     for (const [name, file] of Object.entries(files)) all.files[`${number}/${name}`] = file;
     for (const [name, reason] of Object.entries(withheld)) all.withheld[join(path, name)] = reason;
+    for (const [name, digests] of Object.entries(omitted)) all.omitted[join(path, name)] = digests;
     all.inputs.push(...inputs.map((input) => resolve(real, input)));
   }
   for (const folder of around.slice(1, around.indexOf(manifest) + 1)) {

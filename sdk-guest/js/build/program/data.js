@@ -1,12 +1,14 @@
 // Finds the data files of a program, such as prompts. They end up in the ledger, so a file is included
-// only if the code names it. Paths are relative to the project, which is the current folder.
+// only if the manifest lists it, or if Git tracks it and the code names it.
+// Paths are relative to the project, which is the current folder.
 
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { basename, dirname, join, sep } from 'node:path';
+import { isUtf8 } from 'node:buffer';
+import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, dirname, join, relative, sep } from 'node:path';
 import { digestOfName } from '../../program/files/omitted.js';
 import { NATIVE_LINE } from '../../program/own/advice.js';
-import { ignoredByGit, rulesFor } from './ignored.js';
 import { mayHaveSecrets, privatePathsOf } from './secrets.js';
+import { storing, trackedFiles, UNTRACKED } from './tracked.js';
 
 const TEXT = /\.(csv|html|j2|jinja|json|jsonl|md|mustache|prompt|sql|toml|tsv|txt|xml|ya?ml)$/i;
 const CODE = /\.[cm]?[jt]sx?$/;
@@ -25,23 +27,44 @@ const OMITTED_MAX = 200;
  */
 export function dataFiles(main, modules) {
   const { named, others } = namedFiles('.', modules);
-  const ignored = ignoredByGit(main, named);
-  const inputs = named.flatMap(rulesFor);
+  const asks = named.length > 0 || process.env.MANES_INCLUDED;
+  const tracked = asks ? trackedFiles([main]) : { has: () => false, listed: [], inputs: [] };
+  const listed = tracked.listed
+    .map((path) => relative('', path) || '.')
+    .filter((path) => !path.startsWith('..') && !basename(path).startsWith('.env'))
+    .flatMap(withEntries);
+  const inputs = [...tracked.inputs, ...listed];
   /** @type {Record<string, string>} */
   const files = {};
   /** @type {Record<string, string>} */
   const leftOut = {};
-  for (const path of named) {
+  /** @type {Set<string>} The files and folders that the code names, but Git does not track. */
+  const untracked = new Set();
+  for (const path of new Set([...named, ...listed.filter((one) => lstatSync(one).isFile())])) {
     if (privatePathsOf(path).length > 0) leftOut[path] = 'the manifest keeps it for the host';
-    else if (ignored.has(path)) leftOut[path] = 'Git ignores it';
+    else if (!tracked.has(path)) untracked.add(dirname(path) === '.' ? path : dirname(path));
     else {
       inputs.push(path);
-      const text = readFileSync(path, 'utf8');
+      const bytes = readFileSync(path);
+      const text = bytes.toString();
       if (mayHaveSecrets(path, text)) leftOut[path] = 'it may have secrets';
+      else if (!TEXT.test(path) && !isUtf8(bytes)) leftOut[path] = 'it is no text file';
       else files[path] = text;
     }
   }
+  // The name of a file in a folder may be a user's data too.
+  for (const path of untracked) {
+    const what = statSync(path).isFile() ? UNTRACKED : 'it has files that Git does not track';
+    leftOut[path] = `${what}; get data from a tool, or ${storing(path)}`;
+  }
   return { files, leftOut, others, omitted: omittedAround(files, modules), inputs };
+}
+
+/** @type {(path: string) => string[]} Returns it with everything in it. Symbolic links are not followed. */
+function withEntries(path) {
+  const names = lstatSync(path).isDirectory() ? readdirSync(path) : [];
+  const own = names.filter((name) => !FOREIGN.test(name));
+  return [path, ...own.flatMap((name) => withEntries(join(path, name)))];
 }
 
 /** @type {(path: string) => string[]} */

@@ -29,7 +29,7 @@ function warnAboutWritten() {
   );
 }
 
-const UNNAMED = `the sandbox has only the text files whose paths are written in the code. ${NATIVE_LINE}`;
+const UNNAMED = `the sandbox has only the text files whose paths are written in the code, if Git tracks them, and those in \`include\`. ${NATIVE_LINE}`;
 
 /** @param {string} path A path that the program has looked for. Warns if the project has more there. */
 function noteMissing(path, isListed = false) {

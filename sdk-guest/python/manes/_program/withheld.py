@@ -11,6 +11,8 @@ from typing import Any
 from manes._program import activation
 from manes._program.hooks import after_import, replace
 
+UNTRACKED = "Git does not track it"
+
 #: The digests of the paths of the files that were left out, and of their folders.
 paths: set[int] = set()
 #: The names in ``.env``.
@@ -41,7 +43,8 @@ def advice(path: Any, is_folder: bool = False) -> str:
     risk = f", which also shows it .env, and needs {ledger}" if folder == "/" else ""
     return (
         f"the program did not get {what}{activation.place()}; "
-        f"let it read the folder with `directories = [{grant}]`{risk}"
+        f"let it read the folder with `directories = [{grant}]`{risk}. "
+        "If it is source, list it in `include`"
     )
 
 

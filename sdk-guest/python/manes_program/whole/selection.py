@@ -2,21 +2,22 @@
 
 import os
 import re
-import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from manes_program import bundle, private
-from manes_program.sources import Sources
+from manes._program.withheld import UNTRACKED
 
-#: The most bytes of the files whose path has a word of the program, and of all others.
-NAMED_BYTES_MAX, OTHER_BYTES_MAX = 16 << 20, 2 << 20
-FILES_MAX = 3000
+from manes_program import private
+from manes_program.sources import Sources
+from manes_program.tracked import Tracked, line_for
+
+BYTES_MAX, FILES_MAX = 16 << 20, 3000
+_NAMED_MAX = 10
 
 #: A program does not miss these.
-_FOREIGN = re.compile(r"\.env.*|\.(git|hg|manes|svn|venv)|__pycache__|node_modules|manes\.(toml|lock)")
-_LOG = re.compile(r"(^|\.)log$|^nohup\.out$")
+_FOREIGN = re.compile(
+    r"\.env.*|\.(git|hg|manes|svn|venv|(mypy|pytest|ruff)_cache)|__pycache__|node_modules|manes\.(toml|lock|tools\.json)"
+)
 _CODE = (".py", ".pyi", ".js", ".mjs", ".ts", ".tsx", ".so")
 _PROSE = (".md", ".mdx", ".rst", ".html", ".j2", ".jinja", ".jinja2")
 #: The beginnings of pictures and machine code, in which a search for settings is slow and useless.
@@ -28,7 +29,7 @@ _OF_LOGINS = re.compile(
 #: The rest of a value, and the values that only say where a key belongs.
 _REST = re.compile(rb"[\w+/-]*")
 _NO_KEY = re.compile(rb"[:=] *[\"']?([A-Z_]+_(KEY|TOKEN|SECRET|PASSWORD)|held-by-the-host)$|:(\$\{?\w+\}?|\{\w+\})@")
-_SECRET, _LARGE, _UNNAMED = "it may have a secret", "the project is too large", "it is hidden, a log or ignored by Git"
+_SECRET, _LARGE = "it may have a secret", "the project is too large"
 
 
 class Selection:
@@ -39,33 +40,38 @@ class Selection:
         above = set(sources.source.resolve().parents)
         self.granted = {Path(each).resolve() for each in os.environ.get("MANES_OUTSIDE_FOLDERS", "").splitlines()}
         self.reserved = (private.of_the_host() | self.granted) - above
-        self._words = {word for text in sources.texts if "\n" not in text for word in text.split("/")}
-        self._tracked = _tracked(top)
+        self._tracked = Tracked(sources)
         self.files = sorted(sources.outlines)
         #: The reason for each file or whole folder that the program may miss.
         self.left_out: dict[Path, str] = {}
         #: The files and folders whose changes need a new build.
-        self.inputs = [*self.files, *bundle._ignore_files(sources.source)]
-        found = [file for file in self._walk(top) if file not in sources.outlines]
-        self._ignored = bundle._ignored(
-            sources, [file.resolve() for file in [*found, *self.files] if file.resolve().is_relative_to(top)]
-        )
-        self._choose(found)
+        self.inputs = [*self.files, *self._tracked.inputs]
+        self._choose([file for file in self._walk(top) if file not in sources.outlines])
 
     def name(self, path: Path) -> str:
         """Returns a path in the copy."""
         return path.relative_to(self.top).as_posix()
 
     def report(self) -> None:
-        """Prints what is left out although the program names it, and what is packed although Git ignores it."""
-        for file in self.files:
-            if file.resolve() in self._ignored and not self.name(file).startswith(".manes/"):
+        """Names what is left out, with the lines that make it available."""
+        for problem in self._tracked.problems[:1]:
+            print(problem)
+        agent = os.environ.get("MANES_AGENT", "NAME")
+        files: dict[str, list[Path]] = {}
+        for path, why in self.left_out.items():
+            if why == UNTRACKED and path.is_dir():
+                grant = f'`directories = [{{ host = "{os.path.relpath(path)}", access = "read" }}]`'
                 print(
-                    f"{self.name(file)} is stored in the ledger although Git ignores it, because the program names it"
+                    f"{self.name(path)}/ is left out, as {why}; grant data with {grant} in `[agent.{agent}.native]`, "
+                    f"or store source with `git add` or {line_for([path])}"
                 )
-        for path, why in [each for each in self.left_out.items() if each[0].name in self._words][:10]:
-            if path not in self.reserved:
-                print(f"{self.name(path)} is left out, as {why}")
+            elif path not in self.reserved and not (why == UNTRACKED and path.name.startswith(".")):
+                files.setdefault(why, []).append(path)
+        for why, paths in files.items():
+            more = f" and {len(paths) - _NAMED_MAX} more" if paths[_NAMED_MAX:] else ""
+            cure = f"store source with `git add` or {line_for(paths[:1])}, and " if why == UNTRACKED else ""
+            names = ", ".join(map(self.name, paths[:_NAMED_MAX]))
+            print(f"leaving out {names}{more}, as {why}; {cure}grant a folder with data in `directories`")
 
     def _walk(self, folder: Path) -> Iterator[Path]:
         self.inputs.append(folder)
@@ -89,56 +95,28 @@ class Selection:
             return "it is a link that leaves its folder"
         if _OF_LOGINS.search(self.name(real)) or any(map(_FOREIGN.fullmatch, self.name(real).split("/"))):
             return _SECRET
-        is_log = _LOG.search(path.name) and path.is_file()
-        is_hidden = path not in self._tracked and any(
-            part.startswith(".") and part not in self._words for part in self.name(path).split("/")
-        )
-        if is_hidden:
-            return _UNNAMED
-        is_aside = is_log or os.path.exists(path / "CACHEDIR.TAG")
-        return _UNNAMED if is_aside and path.name not in self._words else None
+        return None if path in self._tracked or self._is_imported(path) else UNTRACKED
 
-    def _is_named(self, file: Path) -> bool:
-        """Returns whether a file is code, or a text of the program has a part of its path."""
-        return file.suffix in (".py", ".so") or not self._words.isdisjoint(self.name(file).split("/"))
-
-    def _is_spelled_out(self, file: Path) -> bool:
-        """Returns whether no part of a path is computed. A path such as ``users/{id}/notes.json`` has a user's data."""
-        return all(
-            part.name in self._words or any(module.is_relative_to(part) for module in self._sources.outlines)
-            for part in (file, *file.parents)
-        )
-
-    def _is_imported(self, file: Path) -> bool:
-        """Returns whether a file is an extension of the program. Its other modules are already chosen."""
-        imports = (each for outline in self._sources.outlines.values() for each in outline.imports)
-        return file.suffix == ".so" and any(
-            file.name.partition(".")[0] in (each.module.rpartition(".")[2], *each.names) for each in imports
-        )
+    def _is_imported(self, path: Path) -> bool:
+        """Returns whether a path is an extension of the program, or a package with one."""
+        files = path.glob("*.so") if path.is_dir() else [path]
+        names = (file.name.partition(".")[0] for file in files if file.suffix == ".so")
+        imports = [each for outline in self._sources.outlines.values() for each in outline.imports]
+        return any(name in (each.module.rpartition(".")[2], *each.names) for name in names for each in imports)
 
     def _choose(self, found: list[Path]) -> None:
-        room = [NAMED_BYTES_MAX, OTHER_BYTES_MAX]
-        for is_unnamed, size, file in sorted((not self._is_named(each), each.stat().st_size, each) for each in found):
-            if file.resolve() in self._ignored and not self._is_spelled_out(file) and not self._is_imported(file):
-                self.left_out[file] = _UNNAMED
-            elif size > room[is_unnamed] or len(self.files) >= FILES_MAX:
+        room = BYTES_MAX
+        ranked = ((not self._tracked.lists(each.resolve()), each.stat().st_size, each) for each in found)
+        for _, size, file in sorted(ranked):
+            if size > room or len(self.files) >= FILES_MAX:
                 self.left_out[file] = _LARGE
+                continue
+            self.inputs.append(file)
+            if _may_have_secret(self.name(file.resolve()), file.read_bytes()):
+                self.left_out[file] = _SECRET
             else:
-                self.inputs.append(file)
-                if _may_have_secret(self.name(file.resolve()), file.read_bytes()):
-                    self.left_out[file] = _SECRET
-                else:
-                    self.files.append(file)
-                    room[is_unnamed] -= size
-
-
-def _tracked(top: Path) -> set[Path]:
-    """Returns the files that Git tracks, and their folders."""
-    if not shutil.which("git"):
-        return set()
-    names = subprocess.run(["git", "ls-files", "-z"], cwd=top, capture_output=True, check=False).stdout
-    files = (Path(os.fsdecode(name)) for name in names.split(b"\0"))
-    return {top / each for file in files for each in (file, *file.parents)}
+                self.files.append(file)
+                room -= size
 
 
 def _is_foreign(path: Path) -> bool:

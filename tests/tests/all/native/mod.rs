@@ -17,6 +17,7 @@ mod commands;
 mod confinement;
 mod dispatched;
 mod drafts;
+mod files;
 mod forks;
 mod judged;
 mod logins;

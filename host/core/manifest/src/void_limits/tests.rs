@@ -199,7 +199,7 @@ const NAMING_THE_OUTSIDE: &str = "
     secret.command secret.env secret.file secret.to secret.url sign_in.audience sign_in.issuer sign_in.keys_url workspace.connect
     agent.optional_capabilities capability.optional_capabilities nats.url nats.in.headers nats.in.stream nats.in.subject nats.in.user
     nats.out.headers nats.out.stream nats.out.subject
-    witness.key witness.url workspace.at workspace.image workspace.read workspace.skip workspace.template";
+    agent.include mcp.include witness.key witness.url workspace.at workspace.image workspace.read workspace.skip workspace.template";
 
 /// These name a part of a program, of a description of an API, or a credential. The build or the start of a host checks them.
 const NAMING_WHAT_IS_LOADED: &str = "

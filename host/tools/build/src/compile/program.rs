@@ -27,6 +27,7 @@ pub(super) async fn build(
     target: &BuildTarget,
     home: &Path,
 ) -> Result<Vec<u8>> {
+    target.check_included()?;
     let output = build.work.join(OUTPUT).with_extension("wasm");
     let wanted = target.own.clone().unwrap_or_default();
     let own = [
@@ -60,8 +61,10 @@ pub(super) async fn build(
     let private: Vec<_> = private.collect();
     let granted = target.outside_folders.iter();
     let granted: Vec<_> = granted.map(|path| path.to_string_lossy()).collect();
+    let included = Vec::from_iter(target.included.iter().map(|path| path.to_string_lossy()));
     command
         .envs(own)
+        .env("MANES_INCLUDED", included.join("\n"))
         .env("MANES_AGENT", &target.name)
         .env("MANES_NATIVE", if target.is_native { "1" } else { "" })
         .env("MANES_PRIVATE_PATHS", private.join("\n"))

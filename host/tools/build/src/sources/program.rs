@@ -105,6 +105,28 @@ pub(super) fn outside_folders(manifest: &Manifest, agent: &str) -> Vec<PathBuf> 
         .collect()
 }
 
+/// The paths in the `include` of an agent or a server, and the scripts that its `command` names.
+pub(super) fn included(manifest: &Manifest, name: &str) -> Vec<PathBuf> {
+    let agent = manifest.agent.get(name);
+    let of_server = manifest.sandboxed_mcp.get(name).map(|own| &own.include);
+    let listed = agent.map(|own| &own.include).or(of_server);
+    let listed = listed.into_iter().flatten();
+    let native = agent.and_then(|own| own.native.as_ref());
+    let words = native.into_iter().flat_map(|own| &own.command).enumerate();
+    let scripts = words
+        .map(|(place, word)| (place, manifest.resolve(Path::new(word))))
+        .filter(|(place, file)| {
+            let is_script = *place == 0
+                || Language::of_source(file).is_some()
+                || file.extension().is_some_and(|ending| ending == "sh");
+            is_script && is_inside(file, &manifest.folder) && file.is_file()
+        });
+    listed
+        .map(|path| manifest.resolve(path))
+        .chain(scripts.map(|(_, file)| file))
+        .collect()
+}
+
 /// The names of the variables in the `.env` of these folders.
 pub(super) fn dotenv_names(folders: &[&Path]) -> Vec<String> {
     let files = folders
@@ -116,10 +138,26 @@ pub(super) fn dotenv_names(folders: &[&Path]) -> Vec<String> {
 }
 
 impl BuildTarget {
-    /// The paths that must stay out of the program. A native one takes along its whole project, in which the host may keep data too.
+    /// Refuses a path in `include` that the build could not store.
+    pub(crate) fn check_included(&self) -> anyhow::Result<()> {
+        for path in &self.included {
+            let name = self.relative(path).display();
+            anyhow::ensure!(
+                path.exists(),
+                "`include` names {name}, which does not exist; write the path of a file or a folder, without `*`"
+            );
+            anyhow::ensure!(
+                is_inside(path, &self.folder) || is_inside(path, &self.project),
+                "`include` names {name}, which lies outside of the project; move it there, or grant its folder in `directories`"
+            );
+        }
+        Ok(())
+    }
+
+    /// The paths that must stay out of the program. It can take along whole folders, in which the host may keep data too.
     pub(crate) fn private_paths(&self, home: &Path) -> Vec<PathBuf> {
         let mut paths = self.private.clone();
-        if self.is_native {
+        if self.is_native || !self.included.is_empty() {
             let mut walk = WalkBuilder::new(&self.folder);
             walk.add(&self.project)
                 .standard_filters(false)
@@ -136,7 +174,7 @@ impl BuildTarget {
         paths
     }
 
-    /// A digest of the installed libraries, the private paths, the names in `.env`, and the files that the last build has packed. Git may ignore those.
+    /// A digest of the installed libraries, the private and the included paths, the names in `.env`, and the files that the last build has packed. Git may ignore those.
     pub(super) fn program_inputs(&self) -> Digest {
         let listed = self
             .project
@@ -156,8 +194,11 @@ impl BuildTarget {
             .iter()
             .chain(granted)
             .map(|path| self.relative(path).as_os_str().as_encoded_bytes().to_vec());
+        let included = (self.included.iter())
+            .map(|path| format!("include {}", self.relative(path).display()).into_bytes());
         let mut digests: Vec<_> = contents
             .chain(private)
+            .chain(included)
             .chain(self.is_native.then(|| DRIVER.to_vec()))
             .chain(
                 self.own

@@ -59,6 +59,7 @@ fn of_features(manifest: &Manifest) -> Vec<Change> {
         of_calls(manifest),
         of_services(manifest),
         of_privacy(manifest),
+        of_stored_files(manifest),
     ]
     .concat()
     {
@@ -221,6 +222,30 @@ fn of_services(manifest: &Manifest) -> Vec<Feature<'_>> {
             those(&manifest.workspace, |_| true),
             "an export now writes changed git settings and hooks as NAME.from-workspace",
             "read such a file, and rename it",
+        ),
+    ]
+}
+
+fn of_stored_files(manifest: &Manifest) -> Vec<Feature<'_>> {
+    vec![
+        (
+            [
+                those(&manifest.agent, |agent| agent.function.is_some()),
+                those(&manifest.sandboxed_mcp, |_| true),
+            ]
+            .concat(),
+            "after its next build, a program gets only the modules that it imports, and the files that Git tracks",
+            "run `manes build`, and apply the printed line for each file or folder that the program needs",
+        ),
+        (
+            those(&manifest.agent, |agent| agent.outside.is_some()),
+            "a process of outside code now serves one user, so others no longer see its variables",
+            "keep shared data in a database or a granted folder",
+        ),
+        (
+            those(&manifest.workspace, |_| true),
+            "a new copy now lacks what git ignores, and the logins and commands in .git/config",
+            "name an ignored folder in `read`, and replace any token that the template has contained",
         ),
     ]
 }
