@@ -6,7 +6,6 @@ import { call, CallError } from '../errors.js';
 import { activation } from '../program/activation.js';
 import { answerOfServer } from '../program/mcp/http.js';
 import { answerOfModel, refusal } from '../program/models.js';
-import { checkReferences } from '../program/references.js';
 import { HOST_HEADERS, without } from '../program/web/redirects.js';
 import { forHost, forNode } from './header.js';
 import { Response as Answer } from './layer/messages.js';
@@ -61,7 +60,6 @@ export function sendBlocking(outgoing) {
 
 /** @type {(outgoing: Outgoing) => any} */
 function startPlain(outgoing) {
-  checkReferences(/** @type {any} */ (outgoing), outgoing.body);
   return http.start({ ...outgoing, headers: without([...outgoing.headers], HOST_HEADERS).map(forHost) });
 }
 

@@ -3,7 +3,6 @@
 import { warnOnce } from './activation.js';
 import { DEFAULTS, KEYS, PREFERRED } from './defaults.js';
 import { getEnvironment } from './host.js';
-import { references } from './references.js';
 import { isBuilding, noteUse } from './snapshot.js';
 import { HOME, isServer, program } from './source.js';
 
@@ -55,7 +54,6 @@ function current(name) {
 function read(name) {
   const value = current(name)[name];
   if (typeof name !== 'string') return value;
-  if (typeof value === 'string' && value.startsWith('secret:')) references.add(value);
   if (
     value === undefined &&
     program.dotenv.includes(name) &&

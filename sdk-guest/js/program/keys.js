@@ -38,10 +38,10 @@ export function withholdPlaceholder({ method, url, headers }, content) {
   const { origin, host, pathname, searchParams } = new URL(url);
   const text = `${method} ${host}${pathname} is no model call, so the host has no key for it; grant it with \`http\`, and `;
   const [parameter] = [...searchParams].find(([, value]) => value === PLACEHOLDER) ?? [];
-  const place = names.length === 0 ? `query = "${parameter}"` : `header = "${names[0]}"`;
-  // The host can put a secret only into a header or the query.
-  return names.length === 0 && !parameter
-    ? `${text}grant the variables of its credential with \`env\`, which records their values`
-    : `${text}grant a [secret.NAME] with \`secrets\`; it needs the variable of the key in \`env\`, ` +
-        `to = ["${origin}/"] and ${place}`;
+  const other = parameter ? `query = "${parameter}"` : '`field` with its name in the body';
+  const place = names.length === 0 ? other : `header = "${names[0]}"`;
+  return (
+    `${text}grant a [secret.NAME] with \`secrets\`; it needs the variable of the key in \`env\`, ` +
+    `to = ["${origin}/"] and ${place}`
+  );
 }

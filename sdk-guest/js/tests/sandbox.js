@@ -18,7 +18,6 @@ import { spawn } from '../program/node/child_process.js';
 import fs from '../program/node/fs.js';
 import { NATIVE_LINE } from '../program/own/advice.js';
 import xxhash from '../program/packages/xxhash.js';
-import { checkReferences, references } from '../program/references.js';
 import { settings } from '../program/settings.js';
 import { endBuild } from '../program/snapshot.js';
 import { program } from '../program/source.js';
@@ -100,15 +99,6 @@ test('the placeholder for Azure counts only with an address there', () => {
   assert.equal(azureKey({ azureOpenAIApiInstanceName: 'shop' }), PLACEHOLDER);
   process.env.AZURE_OPENAI_API_KEY = 'secret:azure';
   assert.equal(azureKey(), 'secret:azure');
-});
-
-test('the reference to a secret does not leave in a body alone', () => {
-  references.add('secret:shop');
-  const check = (url, body, headers) => () => checkReferences(new Request(url, { headers }), body);
-  assert.throws(check('https://a.test/', '{"api_key":"secret:shop"}'), /the body of a request/);
-  assert.doesNotThrow(check('https://a.test/?key=secret%3Ashop', ''));
-  assert.doesNotThrow(check('https://a.test/', 'secret:shopping'));
-  assert.doesNotThrow(check('https://a.test/', 'secret:shop', { authorization: 'secret:shop' }));
 });
 
 test('a command finds its section, also with other paths, unless that is ambiguous', () => {

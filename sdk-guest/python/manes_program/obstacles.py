@@ -17,7 +17,7 @@ from manes_program.syntax import required
 from manes_program.tracked import Tracked
 
 #: The host refuses a folder that contains the ledger.
-_WHOLE_PROJECT = ', which also shows it .env, and needs `ledger = "/A/FOLDER/OUTSIDE"` at the top of manes.toml'
+_WHOLE_PROJECT = ', which needs `ledger = "/A/FOLDER/OUTSIDE"` at the top of manes.toml, and no .env in that folder'
 _CONNECT = "if the agent needs that, name the server in `connect` of the native section"
 #: Classes of libraries in plain Python, each with the package with machine code that they need.
 _NEED_NATIVE = {

@@ -268,7 +268,7 @@ def test_a_placeholder_reaches_no_server(host):
     assert not host.requests
     assert 'to = ["https://a.invalid/"] and header = "authorization"' in host.warnings[0]
     assert 'query = "key"' in host.warnings[1]
-    assert "with `env`" in host.warnings[2]
+    assert "`field`" in host.warnings[2]
     host.end = SimpleNamespace(status=200, headers=[], body=b"")
     post("http://a.invalid/v1/audio/speech", PLACEHOLDER)
     assert host.requests == [("POST", "http://a.invalid/v1/audio/speech", [], b"{}")]

@@ -52,7 +52,7 @@ impl McpFactory {
             .as_ref()
             .and_then(|home| Login::of(home, name, section));
         let login = login.ok_or(
-            "a login is for a server at a `url` whose section has no credential of its own",
+            "a login is for a server at a `url` whose section has no credential of its own; plain HTTP to another machine needs plain_http = true",
         )?;
         login
             .begin(section, ask)

@@ -1,7 +1,7 @@
 //! OAuth for servers at a `url`. `rmcp` speaks the protocol, and this module keeps the tokens and takes the browser's answer.
 
 use manes_format::ids::Digest;
-use manes_manifest::{McpSection, SecretValue};
+use manes_manifest::{McpSection, SecretValue, is_plain_http};
 use reqwest::Url;
 use rmcp::transport::auth::{
     AuthError, AuthorizationManager, AuthorizationRequest, AuthorizationSession,
@@ -33,7 +33,7 @@ pub(crate) struct Login {
 }
 
 impl Login {
-    /// `None` for a program, and for a server whose section has its own credential.
+    /// `None` for a program, for a server whose section has its own credential, and for one that would get the token in clear.
     pub(crate) fn of(home: &Path, name: &str, section: &McpSection) -> Option<Self> {
         let has_own = section.key.is_some()
             || section
@@ -41,6 +41,9 @@ impl Login {
                 .keys()
                 .any(|name| name.eq_ignore_ascii_case("authorization"));
         let url = section.url.clone().filter(|_| !has_own)?;
+        if is_plain_http(&url) && !section.plain_http {
+            return None;
+        }
         let file = home.join(format!("logins/{name}-{}.json", Digest::of(url.as_bytes())));
         Some(Self { url, file })
     }

@@ -41,6 +41,10 @@ pub const AGENT: &str = "agent";
 pub use crate::content::SECTION_SETTING;
 /// The beginning of the settings that are also environment variables. They have the references to a program's credentials.
 pub const VARIABLE_SETTINGS: &str = "manes.env.";
+/// The setting with the granted variables that hold the real value of a secret, as a JSON object with the names of the secrets.
+pub const REVEALED_SETTING: &str = "manes.revealed";
+/// The setting with the variables and settings that only look like credentials, as a JSON array.
+pub const NOT_SECRET_SETTING: &str = "manes.not_secret";
 /// The setting of a capability with the tools that change nothing, as a JSON array.
 pub const READS_SETTING: &str = "manes.reads";
 /// The setting of a capability with the descriptions of its functions, as a JSON object.
@@ -183,6 +187,12 @@ impl Deployment {
         variables(&self.config, &self.env)
     }
 
+    /// The real values of the secrets that the agent or one of its capabilities can read. They stay the same while it is deployed.
+    #[must_use]
+    pub fn revealed_values(&self) -> Vec<String> {
+        revealed_values(&self.config, &self.env, &self.capabilities)
+    }
+
     /// How much the agent has computed recently on this host.
     #[must_use]
     pub fn load(&self) -> AgentLoad {
@@ -244,6 +254,29 @@ impl Deployment {
 pub fn listed(config: &BTreeMap<String, String>, key: &str) -> Vec<String> {
     let list = config.get(key).map(|json| serde_json::from_str(json));
     list.and_then(Result::ok).unwrap_or_default()
+}
+
+/// The variables in which a component with these settings gets the real value of a secret, each with the name of that secret.
+#[must_use]
+pub fn revealed(config: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let names = config
+        .get(REVEALED_SETTING)
+        .map(|json| serde_json::from_str(json));
+    names.and_then(Result::ok).unwrap_or_default()
+}
+
+/// The values of these variables in `env`, and those of the capabilities that the component uses.
+pub(crate) fn revealed_values(
+    config: &BTreeMap<String, String>,
+    env: &[(String, String)],
+    capabilities: &Capabilities,
+) -> Vec<String> {
+    let names = revealed(config);
+    let own = env.iter().filter(|(name, _)| names.contains_key(name));
+    let used = capabilities
+        .values()
+        .flat_map(|capability| capability.revealed_values());
+    own.map(|(_, value)| value.clone()).chain(used).collect()
 }
 
 /// True if a component with these settings cannot start without a provider of this granted interface.

@@ -1,7 +1,7 @@
 //! `[agent.NAME]`: a component that handles events.
 
 use crate::component::settings;
-use crate::{CONCURRENCY_MAX, Kept, NativeSection, OutsideSection, schema};
+use crate::{CONCURRENCY_MAX, Kept, NativeSection, OutsideSection, SecretReference, schema};
 use manes_engine::deploy::{AgentHosts, SECTION_SETTING};
 use manes_engine::limits::{Limits, Renewed};
 use manes_engine::provider::ComponentConfig;
@@ -135,7 +135,7 @@ pub struct AgentSection {
     #[schemars(extend("examples" = [[{ "host": "data", "guest": "/data", "access": "read" }]]))]
     pub directories: Vec<DirectoryGrant>,
     /// Names of environment variables of the host that can be read. The deployment record does not contain their
-    /// values, but each read is recorded as a call with its result.
+    /// values, but each read is recorded as a call with its result. A credential is refused.
     #[serde(default, deserialize_with = "variable_names")]
     #[schemars(inner(pattern(r"^[^=* \u0000]+$")), extend("examples" = [["REGION"]]))]
     pub env: Vec<String>,
@@ -174,12 +174,20 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("items" = schema::name()), extend("examples" = [["github"]]))]
     pub secrets: Vec<String>,
+    /// Variables and settings in which the sandbox gets the [real value](secrets.md#code-that-needs-the-real-value) of a secret.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "SIGNING_KEY": "secret:github" }]))]
+    pub reveal: BTreeMap<String, SecretReference>,
+    /// Names in `env` and `config` that look like credentials, but whose values are public or made up, and may be recorded.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["MAPS_API_KEY"]]))]
+    pub not_secret: Vec<String>,
     /// The most that the agent may use, as [budgets](rules.md#budgets).
     #[serde(default)]
     #[schemars(extend("examples" = [["$0.50 per flow", "3 calls of bank/pay per flow"]]))]
     pub budget: Vec<Budget>,
     /// Settings that `context.config` returns, by key. The component gets each value as text, and a list or a table as JSON. A graph
-    /// of LangGraph gets them as its context and in `configurable`.
+    /// of LangGraph gets them as its context and in `configurable`. A credential is refused, and `secret:NAME` grants a placeholder for it.
     #[serde(default, deserialize_with = "settings")]
     #[schemars(schema_with = "schema::config", extend("examples" = [{ "greeting": "Hello" }]))]
     pub config: ComponentConfig,
@@ -254,6 +262,8 @@ impl AgentSection {
             restrict: Vec::new(),
             memory: Vec::new(),
             secrets: Vec::new(),
+            reveal: BTreeMap::new(),
+            not_secret: Vec::new(),
             budget: Vec::new(),
             config: Arc::default(),
             limits: Limits::default(),

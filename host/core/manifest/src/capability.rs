@@ -1,7 +1,7 @@
 //! `[capability.NAME]`: a component that implements interfaces for others.
 
 use crate::component::settings;
-use crate::schema;
+use crate::{SecretReference, schema};
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::{LimitKey, Limits};
 use manes_engine::provider::ComponentConfig;
@@ -68,6 +68,14 @@ pub struct CapabilitySection {
     /// Credentials that the capability may send in requests, without reading them.
     #[serde(default)]
     pub secrets: Vec<String>,
+    /// Variables and settings in which the sandbox gets the [real value](secrets.md#code-that-needs-the-real-value) of a secret.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "SIGNING_KEY": "secret:github" }]))]
+    pub reveal: BTreeMap<String, SecretReference>,
+    /// Names in `env` and `config` that look like credentials, but whose values are public or made up, and may be recorded.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["MAPS_API_KEY"]]))]
+    pub not_secret: Vec<String>,
     /// Settings that `context.config` returns.
     #[serde(default, deserialize_with = "settings")]
     pub config: ComponentConfig,

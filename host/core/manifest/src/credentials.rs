@@ -2,6 +2,7 @@
 
 pub(crate) mod command;
 pub(crate) mod section;
+pub(crate) mod settings;
 pub(crate) mod user_secrets;
 
 use crate::{Manifest, SecretReference, SecretSection, SecretValue, VariableValue};
@@ -105,6 +106,7 @@ impl Manifest {
                 value,
                 header: section.header()?,
                 query: section.query.clone(),
+                field: section.field.clone(),
                 to: section.places()?,
             };
             secrets.insert(name.clone(), secret);

@@ -2,6 +2,7 @@
 
 mod loss;
 
+use crate::secrecy::is_stand_in;
 use crate::text_file;
 use loss::Loss;
 use parking_lot::Mutex;
@@ -17,6 +18,15 @@ pub fn file(folder: &Path) -> PathBuf {
     } else {
         usual
     }
+}
+
+/// The existing files that stand for `file`. As in Next.js and Vite, a `.env.local` overrides the `.env` beside it.
+pub(crate) fn layers(file: &Path) -> Vec<PathBuf> {
+    let local = file
+        .ends_with(".env")
+        .then(|| file.with_file_name(".env.local"));
+    let all = [file.to_owned()].into_iter().chain(local);
+    all.filter(|file| file.is_file()).collect()
 }
 
 /// The value of a variable of this process, or else its last value in the `.env` of `folder`.
@@ -37,9 +47,9 @@ pub fn credential(folder: &Path, name: &str) -> Result<String, String> {
         .remove(name)
         .filter(|entry| entry.has_valid_line)
         .ok_or_else(|| format!("{unset}, and .env has no valid line {name}='VALUE'"))?;
-    match entry.certain_loss(&file, name) {
+    match entry.certain_loss(name) {
         Some(message) => Err(message),
-        None => Ok(entry.used(&file, name)),
+        None => Ok(entry.used(name)),
     }
 }
 
@@ -58,7 +68,7 @@ pub fn variables(file: &Path) -> Result<BTreeMap<String, String>, String> {
 pub(crate) fn granted(file: &Path, names: &[String]) -> Result<Vec<(String, String)>, String> {
     let mut entries = read(file)?;
     entries.retain(|_, entry| entry.has_valid_line);
-    let value = |name: &String| Some((name.clone(), entries.remove(name)?.used(file, name)));
+    let value = |name: &String| Some((name.clone(), entries.remove(name)?.used(name)));
     Ok(names.iter().filter_map(value).collect())
 }
 
@@ -68,7 +78,7 @@ pub(crate) fn losses(file: &Path, names: &[String]) -> Vec<String> {
         Ok(entries) => entries,
         Err(why) => return vec![why],
     };
-    let loss = |name: &String| entries.get(name)?.certain_loss(file, name);
+    let loss = |name: &String| entries.get(name)?.certain_loss(name);
     names.iter().filter_map(loss).collect()
 }
 
@@ -78,29 +88,39 @@ type Entries = BTreeMap<String, Entry>;
 #[derive(Default)]
 struct Entry {
     value: String,
+    /// The name of its file.
+    file: String,
+    /// True if it overrides another real value in `.env`.
+    overrides: bool,
     line: usize,
     loss: Option<Loss>,
     has_valid_line: bool,
 }
 
 impl Entry {
-    fn message(&self, file: &Path, name: &str, why: &str) -> String {
-        let file = file.file_name().unwrap_or_default().display();
-        format!("the value of {name} in line {} of {file} {why}", self.line)
+    fn message(&self, name: &str, why: &str) -> String {
+        format!(
+            "the value of {name} in line {} of {} {why}",
+            self.line, self.file
+        )
     }
 
-    fn certain_loss(&self, file: &Path, name: &str) -> Option<String> {
+    fn certain_loss(&self, name: &str) -> Option<String> {
         match self.loss? {
-            Loss::Certain(why) => Some(self.message(file, name, why)),
+            Loss::Certain(why) => Some(self.message(name, why)),
             Loss::Possible(_) => None,
         }
     }
 
     /// Returns the value. A running host reads the file every second, but warns once.
-    fn used(self, file: &Path, name: &str) -> String {
+    fn used(self, name: &str) -> String {
         static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-        if let Some(Loss::Possible(why)) = self.loss {
-            let message = self.message(file, name, why);
+        let why = match self.loss {
+            Some(Loss::Possible(why)) => Some(why),
+            _ => self.overrides.then_some("overrides another one in .env"),
+        };
+        if let Some(why) = why {
+            let message = self.message(name, why);
             let mut warned = WARNED.lock();
             if warned.insert(message.clone()) {
                 tracing::warn!(target: "manes::manifest", "{message}");
@@ -111,12 +131,20 @@ impl Entry {
 }
 
 fn read(file: &Path) -> Result<Entries, String> {
-    if !file.is_file() {
-        return Ok(Entries::new());
+    let mut all = Entries::new();
+    for layer in layers(file) {
+        let file = layer.file_name().unwrap_or_default().display();
+        let text =
+            text_file::read(&layer).map_err(|error| format!("{file} cannot be read: {error}"))?;
+        for (name, mut entry) in parse(&text) {
+            entry.file = file.to_string();
+            entry.overrides = all
+                .get(&name)
+                .is_some_and(|below| below.value != entry.value && !is_stand_in(&below.value));
+            all.insert(name, entry);
+        }
     }
-    let name = file.file_name().unwrap_or_default().display();
-    let text = text_file::read(file).map_err(|error| format!("{name} cannot be read: {error}"))?;
-    Ok(parse(&text))
+    Ok(all)
 }
 
 /// Leaves out invalid lines, so that an open quote, as in NAME=Bob's, does not swallow those after it.
@@ -138,10 +166,10 @@ fn parse(text: &str) -> Entries {
                 entries.insert(
                     name.to_owned(),
                     Entry {
-                        value: String::new(),
                         line,
                         loss,
                         has_valid_line: true,
+                        ..Entry::default()
                     },
                 );
                 valid += written;

@@ -42,6 +42,7 @@ mod retention;
 mod role;
 mod rules;
 mod schema;
+pub mod secrecy;
 mod services;
 mod sign_in;
 mod skills;
@@ -79,6 +80,7 @@ pub use memory::MemorySection;
 pub use model::{CloudAuth, LOCAL_CONCURRENCY, ModelPrice, ModelSection};
 pub use model_problems::OLLAMA_PORT;
 pub use nats::{NatsFormat, NatsInput, NatsOutput, NatsSection, NatsStart, PassedHeader};
+pub use needs::is_plain_http;
 pub use openapi::{ApiFiles, OpenApiSection};
 pub use outside::{OutsideSection, outside_name};
 pub use partition::{Partition, home_of};
@@ -213,7 +215,7 @@ pub struct Manifest {
     /// results are the answer.
     #[schemars(transform = schema::named)]
     pub expose: BTreeMap<String, ExposeSection>,
-    /// Credentials by name. Other sections refer to them as `secret:NAME`. Agents never see them.
+    /// Credentials by name. Other sections refer to them as `secret:NAME`. Agents see them only with `reveal`.
     pub secret: BTreeMap<String, SecretSection>,
     /// Groups of people who approve calls. A rule names a group after `ask`: see [approvals](approvals.md).
     #[schemars(transform = schema::named)]

@@ -59,6 +59,9 @@ pub struct ModelSection {
     #[serde(default)]
     #[schemars(extend("examples" = ["secret:anthropic"]))]
     pub key: Option<SecretReference>,
+    /// True if credentials may go to `url` over [plain HTTP](secrets.md#wrong-places) to another machine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain_http: bool,
     /// Uses the [usual credentials of a cloud](reference/clouds.md) instead of an API key. With `"google"`, `key` can name a secret that
     /// contains the key file of a service account.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -4,11 +4,29 @@ use super::Manifest;
 use http::Uri;
 use manes_engine::providers::may_use_server;
 use manes_policy::grants::Grants;
+use reqwest::Url;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// The address of a model `ollama/…` without a `url`.
 const OLLAMA: &str = "http://localhost:11434";
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}
+
+/// True for an address whose requests reach another machine without TLS.
+#[must_use]
+pub fn is_plain_http(address: &str) -> bool {
+    let is_local = |url: &Url| {
+        url.host_str()
+            .is_some_and(|host| is_loopback(host.trim_matches(['[', ']'])))
+    };
+    match Url::parse(address) {
+        Ok(url) => url.scheme() == "http" && !is_local(&url),
+        Err(_) => address.to_lowercase().starts_with("http://"),
+    }
+}
 
 impl Manifest {
     /// The models that an agent with these grants can reach, with their fallbacks.
@@ -78,8 +96,7 @@ impl Manifest {
                 } else {
                     80
                 });
-            (host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()))
-                .then(|| (format!("{kind}.{name}"), host.to_owned(), port))
+            is_loopback(host).then(|| (format!("{kind}.{name}"), host.to_owned(), port))
         };
         models
             .chain(servers)

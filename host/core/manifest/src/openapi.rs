@@ -32,6 +32,9 @@ pub struct OpenApiSection {
     /// The credential, as `secret:NAME`. It goes where the security schemes of the file say, or else into a bearer token.
     #[serde(default)]
     pub key: Option<SecretReference>,
+    /// True if credentials may go to `url` over [plain HTTP](secrets.md#wrong-places) to another machine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain_http: bool,
     /// The name of a parameter, or of a field of bodies, that is the credential. The model can neither see nor set it. It gets `key` if it is
     /// in the path, or if the file has no security scheme.
     #[serde(default, skip_serializing_if = "Option::is_none")]

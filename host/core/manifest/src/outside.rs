@@ -1,8 +1,6 @@
 //! `[agent.NAME.outside]`, and the rules for the tools that a program defines itself.
 
-use crate::{
-    AgentSection, ProgramDirectory, VariableValue, check_concurrency, check_seconds, storable,
-};
+use crate::{AgentSection, ProgramDirectory, VariableValue, check_concurrency, check_seconds};
 use manes_engine::content::own::{self, Wanted};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -81,8 +79,7 @@ impl OutsideSection {
             return Err(format!("memory_mib must be at least {MEMORY_MIB_MIN}"));
         }
         check_seconds(self.timeout_s)?;
-        check_concurrency(Some(self.concurrency))?;
-        storable::storable(&toml::to_string(self).map_err(|error| error.to_string())?).map(drop)
+        check_concurrency(Some(self.concurrency))
     }
 }
 

@@ -5,9 +5,10 @@ pub(crate) mod setting;
 
 use self::setting::{PROGRAM_SETTING, ProgramSetting};
 use super::{AgentSection, Invalid, Manifest, ModelSection, add_result, dotenv};
+use crate::secrecy::is_credential;
 use manes_engine::content::http::{SERVE_SETTING, STREAM_SETTING};
 use manes_engine::content::own;
-use manes_engine::deploy::VARIABLE_SETTINGS;
+use manes_engine::deploy::{NOT_SECRET_SETTING, VARIABLE_SETTINGS, listed, revealed};
 use manes_engine::limits::LimitKey;
 use manes_engine::limits::Limits;
 use manes_engine::limits::Renewed;
@@ -135,15 +136,22 @@ impl AgentSection {
             .find_map(|(key, is_set)| is_set.then_some(key))
     }
 
-    /// Sets the granted variables that `env_file` defines. A missing file defines none, as on a server.
+    /// Sets the granted variables that `env_file` defines. A missing file defines none, as on a server. A credential stays out,
+    /// because a deployed version that is refused for it still gets its record.
     fn read_env_file(&mut self, folder: &Path) -> Result<(), Invalid> {
         let Some(file) = &self.env_file else {
             return Ok(());
         };
         let variables = dotenv::granted(&folder.join(file), &self.env)
             .map_err(|why| Invalid::key("env_file", why))?;
+        let (real, public) = (
+            revealed(&self.config),
+            listed(&self.config, NOT_SECRET_SETTING),
+        );
         let granted = variables
             .into_iter()
+            .filter(|(name, _)| !real.contains_key(name))
+            .filter(|(name, value)| public.contains(name) || !is_credential(name, value))
             .map(|(name, value)| (format!("{VARIABLE_SETTINGS}{name}"), value));
         Arc::make_mut(&mut self.config).extend(granted);
         Ok(())
@@ -238,20 +246,6 @@ impl Manifest {
                 )));
             };
             agent.publish_results(&function).map_err(at)?;
-            // The program reads its usual variable, and sends what it finds there.
-            for secret in &agent.secrets {
-                if let Some(variable) = self
-                    .secret
-                    .get(secret)
-                    .and_then(|section| section.env.as_ref())
-                {
-                    agent.env.retain(|granted| granted != variable);
-                    Arc::make_mut(&mut agent.config).insert(
-                        format!("{VARIABLE_SETTINGS}{variable}"),
-                        format!("secret:{secret}"),
-                    );
-                }
-            }
             agent.read_env_file(&self.folder).map_err(at)?;
             agent
                 .add_own_tools(is_taken)

@@ -120,11 +120,13 @@ impl Manifest {
     fn expand(&mut self, text: &str) -> Result<(), Invalid> {
         let written: Option<toml::Value> = toml::from_str(text).ok();
         let in_order = DeTable::parse_recoverable(text).0.into_inner();
+        self.add_secrets_of_agents()?;
         self.add_programs(written.as_ref(), &in_order)?;
         self.add_imports()?;
         self.add_roles(&in_order)?;
         self.add_workflows()?;
         self.add_toolboxes()?;
+        self.add_secrets_of_capabilities()?;
         self.add_interpreters()?;
         remove_repeated(&mut self.results);
         self.order_extra_bodies(&in_order);

@@ -4,6 +4,7 @@ use crate::retention::RETAIN;
 use crate::void_limits::STRICT_RULES;
 use crate::{CapabilitySection, Manifest, SecretSection, place};
 use manes_engine::content::own;
+use manes_engine::deploy::revealed;
 use manes_engine::providers::may_use_server;
 use manes_policy::budget::Budget;
 use manes_policy::grants::{
@@ -38,7 +39,21 @@ impl RuleProblem {
         let Problem { key, rule, .. } = &self.problem;
         match (&*self.kind, *key) {
             ("schedule", _) | (_, STRICT_RULES | RETAIN) => false,
-            ("model", _) => section.models.iter().any(|own| own.matches(&self.name)),
+            ("model", _) => manifest
+                .models_for(&manifest.agent_grants(section))
+                .contains(self.name.as_str()),
+            ("secret", _) => {
+                let has_it = |server: &String| {
+                    let capability = manifest.capability.get(server);
+                    capability.is_some_and(|own| {
+                        own.secrets.contains(&self.name)
+                            && (uses(server) || !section.capabilities.is_empty())
+                    }) || (uses(server) && manifest.secrets_of_server(server).contains(&&self.name))
+                };
+                let servers = manifest.mcp.keys().chain(manifest.openapi.keys());
+                section.secrets.contains(&self.name)
+                    || servers.chain(manifest.capability.keys()).any(has_it)
+            }
             ("" | "flow", RESTRICT) if let Ok(line) = rule.parse::<Restriction>() => {
                 let server = line.tool().and_then(|tool| tool.split('/').next());
                 let has_typed_calls = !section.capabilities.is_empty();
@@ -265,10 +280,22 @@ impl Manifest {
                 .filter(|power| !before.contains(power));
             found.extend(new.map(|power| format!("[agent.{name}] {power}")));
         }
+        for name in self.agent.keys().chain(self.capability.keys()) {
+            let [now, before] =
+                [self, old].map(|own| own.settings_of(name).map(revealed).unwrap_or_default());
+            let new = now
+                .values()
+                .filter(|secret| before.values().all(|own| own != *secret));
+            let kind = self.kind_of(name);
+            found.extend(new.map(|secret| {
+                format!("[{kind}.{name}] gets the real value of the secret {secret}")
+            }));
+        }
         for (name, now) in self.secret.iter().filter(|(_, now)| !now.to.is_empty()) {
             let is_wider = |before: &SecretSection| {
                 now.to.iter().any(|to| !before.to.contains(to))
-                    || (&now.header, &now.query) != (&before.header, &before.query)
+                    || (&now.header, &now.query, &now.field)
+                        != (&before.header, &before.query, &before.field)
             };
             found.extend(old.secret.get(name).is_some_and(is_wider).then(|| {
                 format!("[secret.{name}] can be sent to other addresses or in other places")

@@ -40,10 +40,17 @@ pub struct McpSection {
     /// The credential for `url`, as `secret:NAME`.
     #[serde(default)]
     pub key: Option<SecretReference>,
+    /// True if credentials may go to `url` over [plain HTTP](secrets.md#wrong-places) to another machine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain_http: bool,
     /// Variables of the program, as text or as `secret:NAME`. It gets no other variables, except `PATH`.
     #[serde(default)]
     #[schemars(extend("examples" = [{ "TOKEN": "secret:jira" }]))]
     pub env: BTreeMap<String, VariableValue>,
+    /// Names in `env` that look like credentials, but whose values are public or made up, and may be recorded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("examples" = [["MAPS_API_KEY"]]))]
+    pub not_secret: Vec<String>,
     /// Tools that change nothing, as a list of names with `*`. All other tools count as writes.
     #[serde(default)]
     #[schemars(extend("examples" = [["get_*", "search"]]))]

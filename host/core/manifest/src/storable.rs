@@ -1,19 +1,9 @@
-//! Keeps credentials out of a stored manifest, which can never be erased. It can recognise them only by the names around them.
+//! Keeps credentials out of a stored manifest, which can never be erased.
 
+use crate::secrecy::is_credential;
 use toml::{Table, Value};
 use toml_parser::Source;
 use toml_parser::lexer::TokenKind;
-
-/// The endings of the names of credentials.
-const ENDINGS: [&str; 7] = [
-    "authorization",
-    "cookie",
-    "key",
-    "passwd",
-    "password",
-    "secret",
-    "token",
-];
 
 /// The manifest without its comments.
 ///
@@ -23,7 +13,7 @@ pub(super) fn storable(manifest: &str) -> Result<String, String> {
     let table: Table = toml::from_str(manifest).map_err(|error| error.to_string())?;
     if let Some(place) = table
         .iter()
-        .find_map(|(key, value)| credential(&[key], value))
+        .find_map(|(key, value)| credential(&[key], value, &[]))
     {
         return Err(format!(
             "{place} seems to contain a credential, which the ledger would keep for good. Move it into a [secret.NAME], and write \"secret:NAME\" in its place. \
@@ -38,53 +28,46 @@ pub(super) fn storable(manifest: &str) -> Result<String, String> {
         .collect())
 }
 
-/// The path of the first credential in a value.
-fn credential(path: &[&str], value: &Value) -> Option<String> {
+/// The path of the first credential in a value. `public` has the names in the `not_secret` of its section.
+fn credential(path: &[&str], value: &Value, public: &[Value]) -> Option<String> {
     let is_found = match (path, value) {
+        ([.., name], _) if public.iter().any(|own| own.as_str() == Some(*name)) => false,
         (_, Value::Table(table)) => {
+            let own = table.get("not_secret").and_then(Value::as_array);
+            let public = own.map_or(public, Vec::as_slice);
             return table
                 .iter()
-                .find_map(|(key, value)| credential(&[path, &[key]].concat(), value));
+                .find_map(|(key, value)| credential(&[path, &[key]].concat(), value, public));
         }
         ([.., "command"], Value::Array(words)) => {
             let words: Vec<&str> = words.iter().filter_map(Value::as_str).collect();
-            let is_option = |word: &&str| {
-                word.starts_with("--")
-                    && names_credential(word.split('=').next().unwrap_or_default())
-            };
             // The options of a secret's command say which credential it prints.
-            words.iter().any(|word| is_in_address(word))
-                || (path.first() != Some(&"secret") && words.iter().any(is_option))
+            match path.first() == Some(&"secret") {
+                true => words.iter().any(|word| is_credential("", word)),
+                false => is_in_command(&words),
+            }
         }
-        ([.., "headers" | "env", name], Value::String(text)) => {
-            is_in_address(text) || (names_credential(name) && !text.starts_with("secret:"))
-        }
-        ([.., "url" | "proxy" | "ledger"], Value::String(text)) => is_in_address(text),
+        ([.., "headers" | "env", name], Value::String(text)) => is_credential(name, text),
+        ([.., "url" | "proxy" | "ledger"], Value::String(text)) => is_credential("", text),
         _ => false,
     };
     is_found.then(|| path.join("."))
 }
 
-fn names_credential(name: &str) -> bool {
-    let name = name.to_lowercase();
-    ENDINGS.iter().any(|ending| name.ends_with(ending))
-}
-
-fn is_in_address(text: &str) -> bool {
-    let Some((scheme, rest)) = text.split_once("://") else {
-        return false;
-    };
-    let user = rest
-        .split('/')
-        .next()
-        .and_then(|authority| authority.rsplit_once('@'));
-    let mut parameters = rest
-        .split(['?', '&'])
-        .skip(1)
-        .filter_map(|pair| pair.split_once('='));
-    // NATS takes a token in the place of the user.
-    user.is_some_and(|(user, _)| user.contains(':') || scheme == "nats")
-        || parameters.any(|(name, _)| names_credential(name))
+/// True if an argument is a credential, by its form or by the name of its option.
+pub(super) fn is_in_command(words: &[&str]) -> bool {
+    let before = [""].into_iter().chain(words.iter().copied());
+    before
+        .zip(words)
+        .any(|(before, word)| match word.strip_prefix("--") {
+            Some(option) => option
+                .split_once('=')
+                .is_some_and(|(name, value)| is_credential(name, value)),
+            None => {
+                let option = before.strip_prefix("--").filter(|name| !name.contains('='));
+                is_credential(option.unwrap_or_default(), word)
+            }
+        })
 }
 
 #[cfg(test)]

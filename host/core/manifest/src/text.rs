@@ -3,7 +3,10 @@
 use super::{ComponentFiles, built_component};
 use crate::program::setting::{PROGRAM_SETTING, ProgramSetting};
 use manes_engine::content::{messaging, own};
-use manes_engine::deploy::{DESCRIPTIONS_SETTING, DeploymentBody, READS_SETTING};
+use manes_engine::deploy::{
+    DESCRIPTIONS_SETTING, DeploymentBody, NOT_SECRET_SETTING, READS_SETTING, REVEALED_SETTING,
+    revealed,
+};
 use manes_format::next_step::ATTEMPTS_RETRY;
 use manes_policy::grants::{FlowRules, Grants};
 use manes_policy::toml::quoted;
@@ -53,12 +56,21 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     for (key, setting) in [
         ("reads", READS_SETTING),
         ("descriptions", DESCRIPTIONS_SETTING),
+        ("not_secret", NOT_SECRET_SETTING),
     ] {
         let value = config
             .remove(setting)
             .and_then(|json| serde_json::from_str::<Json>(&json).ok());
         text.extend(value.map(|value| line(key, &value)));
     }
+    let mut real = revealed(&config);
+    config.remove(REVEALED_SETTING);
+    for secret in real.values_mut() {
+        secret.insert_str(0, "secret:");
+    }
+    text += &unless(real.is_empty(), "reveal", &real);
+    let mut grants = grants.clone();
+    grants.env.retain(|name| !real.contains_key(name));
     let has_messaging = config.remove(messaging::SETTING).is_some();
     text += &unless(!has_messaging, "messaging", &true);
     let mut typed = None;
@@ -86,7 +98,7 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
         text.extend(names.map(|names| line("model_names", &names)));
     }
     text += &list("subscribe", subscribe);
-    text += &lines(grants);
+    text += &lines(&grants);
     text += &list("repeats", repeats);
     let typed = typed.unwrap_or_else(|| serde_json::json!(config));
     text += &unless(config.is_empty(), "config", &typed);

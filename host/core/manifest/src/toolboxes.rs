@@ -85,6 +85,7 @@ impl McpSection {
             source: self.source.clone(),
             http: self.http.clone(),
             secrets: self.secrets.clone(),
+            not_secret: self.not_secret.clone(),
             limits: self.limits.clone(),
             reads: self.reads.clone(),
             repeats: self.repeats.clone(),

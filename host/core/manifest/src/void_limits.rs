@@ -1,6 +1,8 @@
 //! Finds budgets, flow sections, schedules and lists of names that do nothing.
 
 mod altered;
+mod leaks;
+mod secret_files;
 #[cfg(test)]
 mod tests;
 
@@ -175,6 +177,9 @@ impl Manifest {
         found.extend(self.idle_tool_names(catalog));
         found.extend(self.altered_settings());
         found.extend(self.model_problems());
+        found.extend(self.recorded_credentials());
+        found.extend(self.plain_credentials());
+        found.extend(self.granted_secret_files());
         found.extend(self.conditions_beside_results());
         for (topic, rules) in &self.flow {
             let agents = self.agent.values().map(|agent| self.agent_grants(agent));

@@ -129,11 +129,3 @@ pub(crate) fn native_host(
         }
     }
 }
-
-/// Returns the granted variables that are set, with their values.
-pub(crate) fn values(names: &[String]) -> Vec<(String, String)> {
-    names
-        .iter()
-        .filter_map(|name| std::env::var(name).ok().map(|value| (name.clone(), value)))
-        .collect()
-}

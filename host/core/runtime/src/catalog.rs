@@ -61,11 +61,9 @@ fn reading(
         }),
         limits: section.limits.clone(),
         config: section.config.clone(),
-        env: section
-            .env
-            .iter()
-            .filter_map(|name| Some((name.clone(), std::env::var(name).ok()?)))
-            .collect(),
+        env: manifest
+            .granted_variables(&section.config, &section.env)
+            .unwrap_or_default(),
         capabilities: Capabilities::new(),
     }
 }

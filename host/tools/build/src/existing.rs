@@ -4,7 +4,6 @@
 
 mod adapter;
 mod models;
-mod secrecy;
 mod section;
 mod survey;
 mod variables;

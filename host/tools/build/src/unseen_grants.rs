@@ -2,6 +2,7 @@
 
 use crate::sources::targets;
 use anyhow::{Result, bail};
+use manes_engine::deploy::revealed;
 use manes_manifest::Manifest;
 
 /// Refuses such a grant, because the code would take a file or a variable for missing, and go on with its default.
@@ -24,8 +25,11 @@ pub fn check(manifest: &Manifest) -> Result<()> {
                 "`directories` of {name} has no effect, because components in {title} see no files; remove it, and read the files through a tool"
             );
         }
+        // The names in `reveal` are settings too.
+        let real = manifest.settings_of(name).map(revealed).unwrap_or_default();
+        let has_variables = grants.env.iter().any(|name| !real.contains_key(name));
         // The host hands the variables to an existing program itself.
-        if !grants.env.is_empty() && target.function.is_none() {
+        if has_variables && target.function.is_none() {
             bail!(
                 "`env` of {name} has no effect, because components in {title} see no variables; remove it, and write the values into `config`"
             );

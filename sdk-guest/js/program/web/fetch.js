@@ -6,7 +6,6 @@ import { call } from '../../errors.js';
 import { activation } from '../activation.js';
 import { http } from '../host.js';
 import { abandon, whenEnded } from '../loop.js';
-import { checkReferences } from '../references.js';
 import { isBuilding, needEvent, noteUse } from '../snapshot.js';
 import { bytesOf } from './blob.js';
 import { Body } from './body.js';
@@ -35,7 +34,6 @@ export async function fetch(...given) {
   activation.hasActed = true;
   const answer = answerOfModel(request, content) ?? answerOfServer(request, content);
   if (answer) return Object.assign(await answer, { url: request.url });
-  checkReferences(request, content);
   return follow(request, bytesOf(content));
 }
 

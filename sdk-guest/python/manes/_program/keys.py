@@ -81,10 +81,11 @@ def advice(method: str, url: str, headers: Iterable[tuple[str, str]]) -> str:
     text = f"{method} {host}{path} is no model call, so the host has no key for it; grant it with `http`, and "
     name, value = next((each for each in headers if PLACEHOLDER in each[1]), ("", ""))
     parameter = next((key for key, given in parse_qsl(query) if given == PLACEHOLDER), "")
-    place = f'header = "{name.lower()}"' if name else f'query = "{parameter}"'
-    # The host can put a secret only into a header or the query, and cannot sign a request.
-    if not (name or parameter) or value.startswith("AWS4"):
-        return text + "grant the variables of its credential with `env`, which records their values"
+    other = f'query = "{parameter}"' if parameter else "`field` with its name in the body"
+    place = f'header = "{name.lower()}"' if name else other
+    # The host cannot sign a request.
+    if value.startswith("AWS4"):
+        return text + "give it the variables of its credential with `reveal`"
     return text + (
         "grant a [secret.NAME] with `secrets`; it needs the variable of the key in `env`, "
         f'to = ["{scheme}://{host}/"] and {place}'

@@ -40,7 +40,7 @@ def advice(path: Any, is_folder: bool = False) -> str:
     grant = f'{{ host = "{folder[1:] or "."}", guest = "{folder}", access = "read" }}'
     what = f"all files in {path[1:]}" if is_folder else path[1:]
     ledger = '`ledger = "/A/FOLDER/OUTSIDE"` at the top of manes.toml'
-    risk = f", which also shows it .env, and needs {ledger}" if folder == "/" else ""
+    risk = f", which needs {ledger}, and no .env in that folder" if folder == "/" else ""
     return (
         f"the program did not get {what}{activation.place()}; "
         f"let it read the folder with `directories = [{grant}]`{risk}. "

@@ -311,7 +311,8 @@ fn a_secret_of_the_environment_gets_into_no_case() {
         "plain-secret",
         "2026-abcdefgh",
     ] {
-        let desk = desk("env = [\"A_KEY\", \"B_KEY\", \"FLAG\"]");
+        let desk =
+            desk("env = [\"A_KEY\", \"B_KEY\", \"FLAG\"]\nnot_secret = [\"A_KEY\", \"B_KEY\"]");
         let env = [("A_KEY", &secret[..9]), ("B_KEY", secret), ("FLAG", "true")];
         let script = json!([
             ["env"],

@@ -384,7 +384,7 @@ fn time_passes_at_once_and_directories_are_copies() {
 
 #[test]
 fn values_of_the_environment_are_not_written_into_a_case() {
-    let desk = scripted("env = [\"API_KEY\"]");
+    let desk = scripted("env = [\"API_KEY\"]\nnot_secret = [\"API_KEY\"]");
     let script = json!([["env"], ["wall"], ["random-u64"], ["report", "did"]]).to_string();
     let run = Cmd::manes(&desk)
         .env("API_KEY", "very-secret")

@@ -127,6 +127,30 @@ fn a_secret_comes_from_the_environment_or_else_from_dotenv() {
 }
 
 #[test]
+fn dotenv_local_overrides_dotenv() {
+    let model = Mock::new(|_| Reply::say("Hello"));
+    let desk = clerk(&[&model.section("key = 'secret:key'\n[secret.key]\nenv = 'SHOP_KEY'")]);
+    fs::write(desk.folder().join(".env"), "SHOP_KEY=canary-shared").unwrap();
+    for (local, sent) in [
+        ("OTHER=1", "Bearer canary-shared"),
+        ("SHOP_KEY=canary-own", "Bearer canary-own"),
+    ] {
+        fs::write(desk.folder().join(".env.local"), local).unwrap();
+        let errors = ask(&desk, "Hi").ok().stderr;
+        assert_eq!(
+            errors.contains("overrides"),
+            sent.ends_with("own"),
+            "{errors}"
+        );
+        assert!(!errors.contains("canary"), "{errors}");
+        assert_eq!(
+            model.requests().pop().unwrap().headers["authorization"],
+            sent
+        );
+    }
+}
+
+#[test]
 fn a_credential_in_dotenv_is_not_cut_silently() {
     let model = Mock::new(|_| Reply::say("Hello"));
     let desk = clerk(&[&model.section("key = 'secret:key'\n[secret.key]\nenv = 'SHOP_KEY'")]);

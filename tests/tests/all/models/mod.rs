@@ -21,6 +21,7 @@ mod mcp_questions;
 mod mcp_server;
 pub(crate) mod mock;
 mod outside;
+mod places;
 mod prices;
 mod requests;
 pub(crate) mod results;

@@ -62,17 +62,19 @@ fn a_person_and_a_restriction_see_the_body_of_a_request() {
 }
 
 #[test]
-fn a_program_in_javascript_sends_a_secret_in_the_query() {
+fn a_program_in_javascript_sends_a_secret_in_the_query_or_the_body() {
     let server = Mock::new(|_| Reply::json(200, "found"));
     let url = format!("http://{}/find", server.address);
     let desk = Desk::new(&format!(
-        "[agent.a]\nsource = 'a.js'\nfunction = 'main'\nsubscribe = ['a']\nattempts = 1\nhttp = ['GET {url}']\nsecrets = ['s']\n\
-         [secret.s]\nenv = 'KEY'\nto = ['{url}']\nquery = 'key'"
+        "[agent.a]\nsource = 'a.js'\nfunction = 'main'\nsubscribe = ['a']\nattempts = 1\nhttp = ['* {url}']\nsecrets = ['s']\n\
+         [secret.s]\nenv = 'KEY'\nto = ['{url}']\nquery = 'key'\nfield = 'inside'"
     ));
     if !tools::install(&desk) {
         return;
     }
-    let source = "export const main = async ({ name }) => (await fetch(`URL?${name}=${process.env.KEY}`)).text();";
+    let source = "export const main = async ({ name }) => (await (name === 'inside'
+        ? fetch('URL', { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ inside: process.env.KEY }) })
+        : fetch(`URL?${name}=${process.env.KEY}`))).text();";
     std::fs::write(desk.folder().join("a.js"), source.replace("URL", &url)).unwrap();
     let send = |name: &str| run(&desk, json!({ "name": name })).env("KEY", "canary4711");
     send("key").ok();
@@ -80,6 +82,8 @@ fn a_program_in_javascript_sends_a_secret_in_the_query() {
     assert!(refused.contains("query = "), "{refused}");
     assert_eq!(server.requests().len(), 1);
     assert!(server.requests()[0].line.contains("?key=canary4711"));
+    send("inside").ok();
+    assert_eq!(server.requests()[1].body, json!({ "inside": "canary4711" }));
 }
 
 #[test]

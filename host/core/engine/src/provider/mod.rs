@@ -137,6 +137,11 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
         false
     }
 
+    /// The real values of the secrets that its components can read.
+    fn revealed_values(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// What a call can cost. The host asks for it before it makes the call.
     fn cost(&self, _function: &FunctionId, _args: &[Value]) -> CostRange {
         CostRange::NOTHING

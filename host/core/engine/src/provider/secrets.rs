@@ -1,10 +1,13 @@
 //! Credentials in requests.
 //!
-//! An agent writes the reference `secret:NAME` into a header or the query. The host puts the credential there when the request
+//! An agent writes the reference `secret:NAME` into a header, the query or a field of the body. The host puts the credential there when the request
 //! leaves, and hides it in responses. So the agent and the records never have the credential.
 
+mod basic;
+mod body;
 mod query;
 
+pub(crate) use body::WholeBody;
 pub use query::spellings;
 
 use super::per_user::ActingUser;
@@ -47,6 +50,8 @@ pub struct SendableSecret {
     pub header: Option<HeaderName>,
     /// The only parameter of the query that can contain it.
     pub query: Option<String>,
+    /// The only field of a form or a JSON body that can contain it.
+    pub field: Option<String>,
     /// The requests that can have it.
     pub to: Vec<HttpGrant>,
 }
@@ -113,15 +118,14 @@ impl SendableSecrets {
                 value: SendableValue::PerUser(secret),
                 header,
                 query,
+                field,
                 to,
             } = secrets.get(name)?
             else {
                 return None;
             };
             let (facts, reference) = (facts(request), format!("{REFERENCE}{name}"));
-            let refers = |value: &HeaderValue| {
-                with_value(value.to_str().unwrap_or_default(), &reference, "").is_some()
-            };
+            let refers = |value: &HeaderValue| in_header(value, &reference, "").is_some();
             let is_sent = to.iter().any(|to| to.matches(&facts))
                 && (header
                     .iter()
@@ -129,6 +133,9 @@ impl SendableSecrets {
                     .any(refers)
                     || query.as_ref().is_some_and(|name| {
                         query::with_value(request.uri(), name, &reference, "").is_some()
+                    })
+                    || field.as_ref().is_some_and(|field| {
+                        body::with_value(request, field, &reference, "").is_some()
                     }));
             to.iter()
                 .any(|to| to.names_host(&facts))
@@ -155,7 +162,6 @@ impl SendableSecrets {
     ///
     /// # Errors
     /// The guest may not send one of them with this request.
-    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
     pub(crate) fn reveal<B>(
         &self,
         request: &mut http::Request<B>,
@@ -167,95 +173,37 @@ impl SendableSecrets {
             .iter()
             .filter(|(name, _)| grants.secrets.contains(name));
         let facts = facts(request);
-        let (mut values, mut in_headers) = (Vec::new(), Vec::new());
+        let (mut values, mut sent) = (Vec::new(), Vec::new());
         for (name, secret) in granted {
-            let is_allowed = secret.to.iter().any(|to| to.matches(&facts));
-            let (credential, used): (_, Vec<String>) = match &secret.value {
-                SendableValue::Shared(shared) => (
-                    Some(String::clone(&shared.get())),
-                    shared
-                        .used()
-                        .iter()
-                        .map(|used| String::clone(used))
-                        .collect(),
-                ),
-                SendableValue::PerUser(_) => tokens
-                    .get(name)
-                    .cloned()
-                    .map(|token| (Some(token.value), token.used))
-                    .unwrap_or_default(),
-            };
-            if secret.to.iter().any(|to| to.names_host(&facts)) {
-                match secret.query {
-                    // A server may repeat the address of the request, as in a link to the next page.
-                    Some(_) => values.extend(
-                        used.iter()
-                            .flat_map(|used| spellings(used))
-                            .map(Bytes::from),
-                    ),
-                    None => values.extend(used.into_iter().map(Bytes::from)),
-                }
-            }
-            let reference = format!("{REFERENCE}{name}");
-            let check = || {
-                if !is_allowed {
-                    return Err(format!(
-                        "{facts} may not have the secret {name}; allow it with `to` in [secret.{name}]"
-                    ));
-                }
-                if credential.is_none() {
-                    return Err(format!("[secret.{name}] has just been changed"));
-                }
-                Ok(())
-            };
-            if let Some(parameter) = &secret.query
-                && let Some(revealed) = query::with_value(
-                    request.uri(),
-                    parameter,
-                    &reference,
-                    credential.as_deref().unwrap_or_default(),
-                )
-            {
-                check()?;
-                *request.uri_mut() = revealed;
-            }
-            let headers = request.headers_mut().iter_mut();
-            for (_, value) in headers.filter(|(name, _)| Some(*name) == secret.header.as_ref()) {
-                let text = value.to_str().unwrap_or_default();
-                let Some(revealed) =
-                    with_value(text, &reference, credential.as_deref().unwrap_or_default())
-                else {
-                    continue;
+            let (credential, used) = secret.values(name, tokens);
+            let is_for_server = secret.to.iter().any(|to| to.names_host(&facts));
+            if is_for_server {
+                // A server may repeat the request, as in a link to the next page.
+                let forms = |used: String| match secret.query.is_some() || secret.field.is_some() {
+                    true => {
+                        Vec::from_iter(spellings(&used).into_iter().chain(body::escaped(&used)))
+                    }
+                    false => vec![used],
                 };
-                check()?;
-                let mut header = HeaderValue::from_str(&revealed)
-                    .map_err(|_| format!("no header can have the secret {name}"))?;
-                header.set_sensitive(true);
-                *value = header;
-                in_headers.push(name);
+                values.extend(used.into_iter().flat_map(forms).map(Bytes::from));
+            }
+            let checked = match credential {
+                _ if !secret.to.iter().any(|to| to.matches(&facts)) => Err(format!(
+                    "{facts} may not have the secret {name}; allow it with `to` in [secret.{name}]"
+                )),
+                None => Err(format!("[secret.{name}] has just been changed")),
+                Some(credential) => Ok(credential),
+            };
+            let in_query = secret.put_into_query(request, name, &checked)?;
+            let in_headers = secret.put_into_headers(request, name, &checked, &mut values)?;
+            // Some clients send a key in two places, and the service reads one of them.
+            if secret.put_into_body(request, name, &checked)? || in_headers {
+                sent.push(name);
+            } else if is_for_server && !in_query {
+                body::check_absent(request, name)?;
             }
         }
-        for (header, value) in request.headers() {
-            let text = value.to_str().unwrap_or_default();
-            // A replaced header is sensitive, and may have a credential that looks like a reference.
-            let Some(name) = referenced(text).filter(|_| !value.is_sensitive()) else {
-                continue;
-            };
-            return Err(match secrets.get(name) {
-                Some(secret) if grants.secrets.iter().any(|granted| granted == name) => format!(
-                    "the secret {name} can be only in {}, not in {header}; change `header` in \
-                     [secret.{name}]",
-                    secret
-                        .header
-                        .as_ref()
-                        .map_or_else(|| "the query".to_owned(), |own| format!("the header {own}"))
-                ),
-                _ => format!(
-                    "the header {header} has a reference to the secret {name}, which is not granted; allow it with: \
-                     secrets = [\"{name}\"]"
-                ),
-            });
-        }
+        check_headers(request, &secrets, grants)?;
         secrets
             .iter()
             .filter(|(name, secret)| {
@@ -263,8 +211,7 @@ impl SendableSecrets {
                 let is_meant_as_key = is_for_its_server || query::is_value(request.uri(), name);
                 secret.query.is_some() || (grants.secrets.contains(name) && is_meant_as_key)
             })
-            // Some clients send a key in both places, and the service reads the header.
-            .filter(|(name, _)| !in_headers.contains(name))
+            .filter(|(name, _)| !sent.contains(name))
             .try_for_each(|(name, _)| query::check_absent(request.uri(), name))?;
         if !values.is_empty() {
             // The credential could not be found in a compressed response or in a part of one.
@@ -274,6 +221,161 @@ impl SendableSecrets {
         }
         Ok(values)
     }
+
+    /// True if a streamed request has to wait for its [`WholeBody`], because a credential may belong into it.
+    pub(crate) fn need_body<B>(&self, request: &http::Request<B>, grants: &Grants) -> bool {
+        let secrets = self.0.read();
+        let is_for_body = |secret: &SendableSecret| {
+            secret.field.is_some() && secret.to.iter().any(|to| to.names_host(&facts(request)))
+        };
+        let mut granted = grants.secrets.iter().filter_map(|name| secrets.get(name));
+        granted.any(is_for_body) && body::is_awaited(request)
+    }
+}
+
+/// A credential, or the reason why a request may not have it.
+type Checked = Result<String, String>;
+
+/// Each `put` function replaces the reference to the secret `name` in one place, and returns whether it has found one.
+impl SendableSecret {
+    /// The credential, and the values that a server may still know.
+    fn values(&self, name: &str, tokens: &UserTokens) -> (Option<String>, Vec<String>) {
+        match &self.value {
+            SendableValue::Shared(shared) => (
+                Some(String::clone(&shared.get())),
+                shared
+                    .used()
+                    .iter()
+                    .map(|used| String::clone(used))
+                    .collect(),
+            ),
+            SendableValue::PerUser(_) => tokens
+                .get(name)
+                .cloned()
+                .map(|token| (Some(token.value), token.used))
+                .unwrap_or_default(),
+        }
+    }
+
+    fn put_into_query<B>(
+        &self,
+        request: &mut http::Request<B>,
+        name: &str,
+        credential: &Checked,
+    ) -> Result<bool, String> {
+        let (reference, value) = (
+            format!("{REFERENCE}{name}"),
+            credential.as_deref().unwrap_or_default(),
+        );
+        let parameter = self.query.as_ref();
+        let Some(revealed) =
+            parameter.and_then(|own| query::with_value(request.uri(), own, &reference, value))
+        else {
+            return Ok(false);
+        };
+        credential.as_ref().map_err(String::clone)?;
+        *request.uri_mut() = revealed;
+        Ok(true)
+    }
+
+    fn put_into_body<B>(
+        &self,
+        request: &mut http::Request<B>,
+        name: &str,
+        credential: &Checked,
+    ) -> Result<bool, String> {
+        let (reference, value) = (
+            format!("{REFERENCE}{name}"),
+            credential.as_deref().unwrap_or_default(),
+        );
+        let field = self.field.as_ref();
+        let Some(revealed) =
+            field.and_then(|own| body::with_value(&*request, own, &reference, value))
+        else {
+            return Ok(false);
+        };
+        credential.as_ref().map_err(String::clone)?;
+        request.extensions_mut().insert(WholeBody(revealed.into()));
+        Ok(true)
+    }
+
+    /// Adds an encoded login to `hidden`.
+    fn put_into_headers<B>(
+        &self,
+        request: &mut http::Request<B>,
+        name: &str,
+        credential: &Checked,
+        hidden: &mut Vec<Bytes>,
+    ) -> Result<bool, String> {
+        let (reference, mut is_found) = (format!("{REFERENCE}{name}"), false);
+        let headers = request.headers_mut().iter_mut();
+        for (_, value) in headers.filter(|(own, _)| Some(*own) == self.header.as_ref()) {
+            let Some(revealed) =
+                in_header(value, &reference, credential.as_deref().unwrap_or_default())
+            else {
+                continue;
+            };
+            credential.as_ref().map_err(String::clone)?;
+            let mut header = HeaderValue::from_str(&revealed)
+                .map_err(|_| format!("no header can have the secret {name}"))?;
+            header.set_sensitive(true);
+            *value = header;
+            let login = basic::encoded(&revealed).map(|login| login.trim_end_matches('='));
+            hidden.extend(
+                login
+                    .filter(|login| !login.is_empty())
+                    .map(|login| Bytes::from(login.to_owned())),
+            );
+            is_found = true;
+        }
+        Ok(is_found)
+    }
+}
+
+/// The text of a header with `credential` in the place of `reference`, if it has one.
+fn in_header(value: &HeaderValue, reference: &str, credential: &str) -> Option<String> {
+    let text = value.to_str().unwrap_or_default();
+    with_value(text, reference, credential)
+        .or_else(|| basic::with_value(text, reference, credential))
+}
+
+/// Fails if a header still refers to a secret.
+fn check_headers<B>(
+    request: &http::Request<B>,
+    secrets: &BTreeMap<String, SendableSecret>,
+    grants: &Grants,
+) -> Result<(), String> {
+    // A replaced header is sensitive, and may have a credential that looks like a reference.
+    let headers = request.headers().iter();
+    for (header, value) in headers.filter(|(_, value)| !value.is_sensitive()) {
+        let text = value.to_str().unwrap_or_default();
+        // A real login can have the user `secret`, so only a known name counts in it.
+        let in_login = || {
+            let mut names = secrets.keys().map(String::as_str);
+            basic::encoded(text)?;
+            names.find(|name| basic::with_value(text, &format!("{REFERENCE}{name}"), "").is_some())
+        };
+        let Some(name) = referenced(text).or_else(in_login) else {
+            continue;
+        };
+        return Err(match secrets.get(name) {
+            Some(secret) if grants.secrets.iter().any(|granted| granted == name) => {
+                let place = match (&secret.header, &secret.query) {
+                    (Some(own), _) => format!("the header {own}"),
+                    (None, Some(_)) => "the query".to_owned(),
+                    (None, None) => "the body".to_owned(),
+                };
+                format!(
+                    "the secret {name} can be only in {place}, not in {header}; change `header` in [secret.{name}]"
+                )
+            }
+            _ => format!(
+                "the header {header} has a reference to the secret {name}, which is not granted; allow it with: \
+                 secrets = [\"{name}\"]"
+            ),
+        });
+    }
+    Ok(())
 }
 
 fn facts<B>(request: &http::Request<B>) -> CallFacts {
@@ -441,6 +543,7 @@ mod tests {
             value: SendableValue::Shared(Arc::new(Renewable::fixed("canary-4711".to_owned()))),
             header: Some(http::header::AUTHORIZATION),
             query: None,
+            field: None,
             to: vec!["* https://api.example.com/v1/".parse().expect("a place")],
         };
         secrets.replace([("api".to_owned(), secret)].into());

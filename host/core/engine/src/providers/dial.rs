@@ -7,7 +7,7 @@ use super::connect::{authorize, open};
 use crate::journal::Journal;
 use crate::provider::past::Past;
 use crate::provider::per_user::ActingUser;
-use crate::provider::secrets::{UserTokens, hide};
+use crate::provider::secrets::{UserTokens, WholeBody, hide};
 use crate::provider::user_secret::NoCredential;
 use crate::provider::{GuestContext, SendableSecrets};
 use crate::scheduling::quota::{QuotaShare, Quotas};
@@ -15,6 +15,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use futures_util::stream;
 use http::HeaderValue;
+use http::header::CONTENT_LENGTH;
 use http_body::{Body as _, Frame};
 use http_body_util::Full;
 use http_body_util::{BodyExt as _, StreamBody};
@@ -140,6 +141,14 @@ impl Dialler {
                 .or_insert(value);
         }
         let revealed = self.secrets.reveal(request, &self.grants, tokens);
+        if let Some(WholeBody(body)) = request.extensions_mut().remove::<WholeBody>()
+            && !body.is_empty()
+        {
+            request
+                .headers_mut()
+                .insert(CONTENT_LENGTH, body.len().into());
+            *request.body_mut() = whole(body);
+        }
         revealed
             .inspect_err(|why| tracing::warn!(agent = self.agent, "a request was not sent: {why}"))
     }
@@ -176,6 +185,13 @@ impl Dialler {
         request: http::Request<WasiBody>,
         options: Option<RequestOptions>,
     ) -> Exchange {
+        if self.secrets.need_body(&request, &self.grants) {
+            let mut dialler = self.clone();
+            return Box::new(async move {
+                let request = with_whole_body(request).await?;
+                Box::into_pin(dialler.exchange(request, options)).await
+            });
+        }
         let Some(fetch) = self.fetch(&request) else {
             return self.start(request, options, &UserTokens::new());
         };
@@ -215,6 +231,24 @@ fn whole(body: Bytes) -> WasiBody {
     Full::new(body)
         .map_err(|never| match never {})
         .boxed_unsync()
+}
+
+/// Waits for the body of a request. A guest that has announced its length may wait for the response before it finishes the body.
+async fn with_whole_body(
+    request: http::Request<WasiBody>,
+) -> Result<http::Request<WasiBody>, Error> {
+    let (mut head, mut body) = request.into_parts();
+    let length = head.headers.get(CONTENT_LENGTH);
+    let length = length.and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
+    let mut all = BytesMut::new();
+    while length.is_none_or(|length| all.len() < length)
+        && let Some(frame) = body.frame().await
+    {
+        all.extend_from_slice(&frame?.into_data().unwrap_or_default());
+    }
+    let all = all.freeze();
+    head.extensions.insert(WholeBody(all.clone()));
+    Ok(http::Request::from_parts(head, whole(all)))
 }
 
 /// The response in a result of `http-calls`.

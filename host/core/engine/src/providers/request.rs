@@ -5,7 +5,7 @@ use crate::abort::AbortReason;
 use crate::content::{header, native};
 use crate::journal::logins::{RequestTexts, Seal};
 use crate::limits::HTTP_FIELDS_BYTES_MAX;
-use crate::provider::secrets::UserTokens;
+use crate::provider::secrets::{UserTokens, WholeBody};
 use crate::provider::user_secret::NoCredential;
 use crate::provider::{
     BuiltinCapability, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI,
@@ -81,8 +81,10 @@ fn request(value: &Value) -> Result<http::Request<WasiBody>, String> {
     if !body.is_empty() || ["POST", "PUT", "PATCH"].contains(&text("method")) {
         request = request.header(CONTENT_LENGTH, body.len());
     }
-    let body = Full::new(Bytes::from(body.clone())).map_err(|never| match never {});
+    let whole = Bytes::from(body.clone());
+    let body = Full::new(whole.clone()).map_err(|never| match never {});
     request
+        .extension(WholeBody(whole))
         .body(body.boxed_unsync())
         .map_err(|error| error.to_string())
 }

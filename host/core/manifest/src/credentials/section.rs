@@ -48,6 +48,14 @@ pub struct SecretSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("examples" = ["api_key"]))]
     pub query: Option<String>,
+    /// The only field of a form or a JSON body that can contain the credential. Dots lead into JSON objects. No header can then, unless
+    /// `header` names one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("examples" = ["client_secret"]))]
+    pub field: Option<String>,
+    /// True if the credential may go to `to`, or come from `url`, over [plain HTTP](secrets.md#wrong-places) to another machine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain_http: bool,
 }
 
 impl SecretSection {
@@ -74,7 +82,7 @@ impl SecretSection {
     /// The name is invalid.
     pub(crate) fn header(&self) -> Result<Option<HeaderName>, String> {
         match &self.header {
-            None => Ok(self.query.is_none().then_some(AUTHORIZATION)),
+            None => Ok((self.query.is_none() && self.field.is_none()).then_some(AUTHORIZATION)),
             Some(name) => name
                 .parse()
                 .map(Some)

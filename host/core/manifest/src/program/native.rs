@@ -1,7 +1,7 @@
 //! `[agent.NAME.native]`.
 
 use crate::outside::MEMORY_MIB_MIN;
-use crate::{AgentSection, Invalid, Manifest, ProgramDirectory, VariableValue, storable};
+use crate::{AgentSection, Invalid, Manifest, ProgramDirectory, VariableValue};
 use manes_engine::content::native::{SETTING, section};
 use manes_engine::providers::may_use_server;
 use schemars::JsonSchema;
@@ -160,9 +160,6 @@ impl AgentSection {
                 format!("memory_mib must be at least {MEMORY_MIB_MIN}"),
             ));
         }
-        let text = toml::to_string(native).map_err(|error| error.to_string());
-        text.and_then(|text| storable::storable(&text))
-            .map_err(|why| Invalid::key("native", why))?;
         let setting = serde_json::json!(native).to_string();
         Arc::make_mut(&mut self.config).insert(SETTING.to_owned(), setting);
         Ok(())

@@ -53,6 +53,10 @@ const CHECKED: &[(&str, &str)] = &[
         "nats.in.topic",
         "[nats.in.x]\nsubject = 'a'\ntopic = 'nowhere'",
     ),
+    (
+        "agent.reveal capability.reveal",
+        "reveal = { A = 'secret:nowhere' }",
+    ),
     ("nats.out.topic", "[nats.out.x]\ntopic = 'nowhere'"),
     (
         "budget agent.budget role.budget",
@@ -185,7 +189,7 @@ const WORKFLOW: &[(&str, &str)] = &[
 /// These are texts, times or new names.
 const NAMING_NOTHING: &str = "
     agent.args agent.buckets capability.buckets agent.config agent.store capability.config expose.description keep_alive mcp.args people.keys retain retain_threads
-    retry_for role.prompt secret.header secret.query sign_in.user_prefix witness.every workflow.steps.name workflow.steps.take workflow.steps.within";
+    retry_for role.prompt secret.field secret.header secret.query sign_in.user_prefix witness.every workflow.steps.name workflow.steps.take workflow.steps.within";
 
 /// These name files, addresses, variables, or topics of clients. A missing one fails when it is used.
 const NAMING_THE_OUTSIDE: &str = "
@@ -197,6 +201,7 @@ const NAMING_THE_OUTSIDE: &str = "
     mcp.connect mcp.cwd mcp.directories.host mcp.http mcp.http.request mcp.scopes mcp.source mcp.url model.profile model.project
     model.proxy model.region model.url model.uses openapi.answer_headers openapi.spec openapi.url results role.skills role.subscribe
     secret.command secret.env secret.file secret.to secret.url sign_in.audience sign_in.issuer sign_in.keys_url workspace.connect
+    agent.not_secret capability.not_secret mcp.not_secret
     agent.optional_capabilities capability.optional_capabilities nats.url nats.in.headers nats.in.stream nats.in.subject nats.in.user
     nats.out.headers nats.out.stream nats.out.subject
     agent.include mcp.include witness.key witness.url workspace.at workspace.image workspace.read workspace.skip workspace.template";

@@ -1,7 +1,7 @@
 //! Attempts whose agent was replaced. Such an attempt keeps its code and its settings, so that it can follow its records. The active
 //! deployment decides where its calls go, and a call needs the grants of both.
 
-use manes_engine::deploy::Deployment;
+use manes_engine::deploy::{Deployment, REVEALED_SETTING};
 use manes_engine::provider::{Capabilities, ProviderFactory};
 use manes_policy::classifier::MODELS;
 use manes_policy::function::unversioned;
@@ -49,6 +49,11 @@ pub(crate) fn continued(old: &Deployment, active: &Deployment) -> Option<Deploym
         .env
         .iter()
         .filter(|(name, _)| old.grants.env.contains(name));
+    // The values are those of the active deployment, so it says which of them are secrets.
+    let mut config = old.config.clone();
+    if let Some(revealed) = active.config.get(REVEALED_SETTING) {
+        Arc::make_mut(&mut config).insert(REVEALED_SETTING.to_owned(), revealed.clone());
+    }
     Some(Deployment {
         capabilities: old
             .capabilities
@@ -56,6 +61,7 @@ pub(crate) fn continued(old: &Deployment, active: &Deployment) -> Option<Deploym
             .map(provider)
             .collect::<Option<Capabilities>>()?,
         active_grants: Some(binding_grants(old, active.grants.clone())),
+        config,
         env: env.cloned().collect(),
         folders: active.folders.clone(),
         native: active.native.clone(),

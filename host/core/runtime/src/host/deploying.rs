@@ -111,10 +111,18 @@ impl Host {
     }
 
     /// Returns the granted variables that are set, with their values.
-    fn values(&self, names: &[String]) -> Vec<(String, String)> {
-        self.script
-            .as_ref()
-            .map_or_else(|| assembly::values(names), |script| script.values(names))
+    fn values(
+        &self,
+        manifest: &Manifest,
+        config: &BTreeMap<String, String>,
+        names: &[String],
+    ) -> Result<Vec<(String, String)>, HostError> {
+        match &self.script {
+            Some(script) => Ok(script.values(names)),
+            None => manifest
+                .granted_variables(config, names)
+                .map_err(HostError::Other),
+        }
     }
 
     /// Plans the deployment of these components and checks the complete result.
@@ -269,7 +277,7 @@ impl Host {
             let parts = Parts {
                 component: loaded,
                 capabilities,
-                env: self.values(&grants.env),
+                env: self.values(&manifest, &section.config, &grants.env)?,
                 folders: plan.components.folders_of(name),
             };
             plan.capabilities
@@ -348,7 +356,7 @@ impl Host {
         let parts = Parts {
             component: loaded,
             capabilities,
-            env: self.values(&grants.env),
+            env: self.values(&manifest, &section.config, &grants.env)?,
             folders: plan.components.folders_of(name),
         };
         plan.agents.push(Deployment {

@@ -1,7 +1,6 @@
 //! Imports a program once before it is deployed. The trial may read with the agent's grants. It cannot write, because a write
 //! needs a durable intent, and the trial's records never become durable.
 
-use crate::assembly::values;
 use crate::manifest::{Manifest, only_loading};
 use futures_util::future::BoxFuture;
 use manes_engine::attempt;
@@ -113,8 +112,11 @@ pub async fn slow_start(wasm: &WasmEngine, manifest: &Manifest, agent: &str) -> 
     let (section, grants) = (manifest.agent_of(agent)?, manifest.grants(agent)?);
     let component = deploy::load_agent(wasm, &std::fs::read(&section.component).ok()?).ok()?;
     let limits = section.limits_for(component.bytes);
+    let granted = manifest
+        .granted_variables(&section.config, &grants.env)
+        .ok()?;
     let inputs = Inputs {
-        variables: deploy::variables(&section.config, &values(&grants.env)),
+        variables: deploy::variables(&section.config, &granted),
         config: section.config,
         has_folders: !grants.directories.is_empty(),
         fuel: limits.fuel,

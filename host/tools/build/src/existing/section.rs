@@ -273,7 +273,7 @@ impl Draft {
         };
         self.agent += &commented(&format!(
             "Not granted, because they may hold credentials: {names}\n\
-             Add the harmless ones to `env`. Give each other one a [secret.NAME], and add that name to `secrets`.\n\
+             Add the harmless ones to `env`, which refuses what it knows to be a credential. Give each other one a [secret.NAME], and add that name to `secrets`.\n\
              For the address of a database, write VARIABLE = \"secret:NAME\" in the `env` of {process} instead."
         ));
         self.steps.push(format!(
@@ -294,6 +294,9 @@ impl Draft {
             }
             self.others += &format!(
                 "\n# If the program needs {variable}, set it, check `to`, and add \"{name}\" to `secrets`.\n"
+            );
+            self.others += &format!(
+                "# If it signs with the value, write this in the agent instead: reveal = {{ {variable} = \"secret:{name}\" }}\n"
             );
             self.others += &commented(&secret.section());
             self.steps.push(format!(

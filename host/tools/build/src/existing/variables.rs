@@ -1,10 +1,10 @@
 //! Sorts the variables of a program into settings, whose values are recorded, credentials, which it never sees, and the rest.
 
 use super::models;
-use super::secrecy::Secrecy;
 use super::survey::Survey;
-use manes_manifest::dotenv;
+use manes_manifest::secrecy::Secrecy;
 use manes_manifest::text::line;
+use manes_manifest::{dotenv, is_plain_http};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -179,7 +179,7 @@ impl Variables {
                 .iter()
                 .find(|(word, ..)| *word == first_word(variable));
             let origins = survey.urls.iter().filter_map(|url| origin(url));
-            let own = origins.filter(|origin| is_in(variable, origin));
+            let own = origins.filter(|origin| is_in(variable, origin) && !is_plain_http(origin));
             Secret {
                 name: variable
                     .to_lowercase()

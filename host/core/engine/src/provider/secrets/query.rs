@@ -4,7 +4,7 @@ use super::REFERENCE;
 use http::Uri;
 use std::collections::BTreeSet;
 
-fn encoded(value: &str) -> String {
+pub(super) fn encoded(value: &str) -> String {
     form_urlencoded::byte_serialize(value.as_bytes()).collect()
 }
 
@@ -42,19 +42,21 @@ pub fn spellings(value: &str) -> BTreeSet<String> {
     all
 }
 
-/// The address with `value` in the first parameter `name` that consists of `reference`. All other bytes stay as they are.
-pub(super) fn with_value(address: &Uri, name: &str, reference: &str, value: &str) -> Option<Uri> {
-    let mut pairs: Vec<String> = address.query()?.split('&').map(str::to_owned).collect();
+/// A query or a form with `value` in the first field `name` that consists of `reference`. All other bytes stay as they are.
+pub(super) fn in_pairs(text: &str, name: &str, reference: &str, value: &str) -> Option<String> {
+    let mut pairs: Vec<String> = text.split('&').map(str::to_owned).collect();
     let refers = |pair: &&mut String| {
         form_urlencoded::parse(pair.as_bytes()).any(|(own, text)| own == name && text == reference)
     };
     *pairs.iter_mut().find(refers)? = format!("{}={}", encoded(name), encoded(value));
+    Some(pairs.join("&"))
+}
+
+/// The same for the query of an address.
+pub(super) fn with_value(address: &Uri, name: &str, reference: &str, value: &str) -> Option<Uri> {
+    let query = in_pairs(address.query()?, name, reference, value)?;
     let mut parts = address.clone().into_parts();
-    parts.path_and_query = Some(
-        format!("{}?{}", address.path(), pairs.join("&"))
-            .parse()
-            .ok()?,
-    );
+    parts.path_and_query = Some(format!("{}?{query}", address.path()).parse().ok()?);
     Uri::from_parts(parts).ok()
 }
 
@@ -75,7 +77,7 @@ pub(super) fn check_absent(address: &Uri, secret: &str) -> Result<(), String> {
              this parameter, add to [secret.{secret}]: query = {name:?}"
         )),
         None if refers(&address.path().replace("%3A", ":").replace("%3a", ":")) => Err(format!(
-            "the path refers to the secret {secret}, which can be only in a header or in the query"
+            "the path refers to the secret {secret}, which can be only in a header, the query or the body"
         )),
         None => Ok(()),
     }

@@ -29,12 +29,13 @@ impl BaseInstance {
                 ]));
             }
             ("get", [Value::String(key)]) => {
-                Value::Option(config.get(key).map(|value| Box::new(text(value))))
+                Value::Option(self.setting(key).map(|value| Box::new(text(value))))
             }
             ("get-all", []) => {
                 let own = config.iter().filter(|(key, _)| !key.starts_with("manes."));
                 Value::List(
-                    own.map(|(key, value)| Value::Tuple(vec![text(key), text(value)]))
+                    own.chain(self.revealed())
+                        .map(|(key, value)| Value::Tuple(vec![text(key), text(value)]))
                         .collect(),
                 )
             }

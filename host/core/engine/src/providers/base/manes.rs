@@ -1,6 +1,7 @@
 //! The host's own base interfaces: log and context.
 
 use super::{BaseInstance, CallResult, unknown};
+use crate::deploy;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
 use std::borrow::Cow;
@@ -47,10 +48,26 @@ impl BaseInstance {
         None
     }
 
+    /// The variables with the real values of secrets. They are settings too.
+    pub(super) fn revealed(&self) -> impl Iterator<Item = (&String, &String)> {
+        let names = deploy::revealed(&self.environment.config);
+        let variables = self
+            .environment
+            .env
+            .iter()
+            .map(|(name, value)| (name, value));
+        variables.filter(move |(name, _)| names.contains_key(*name))
+    }
+
+    pub(super) fn setting(&self, key: &str) -> Option<&String> {
+        let revealed = || Some(self.revealed().find(|(name, _)| *name == key)?.1);
+        self.environment.config.get(key).or_else(revealed)
+    }
+
     pub(super) fn context(&self, function: &FunctionId, args: &[Value]) -> CallResult {
         Ok(Some(match (function.name.as_str(), args) {
             ("config", [Value::String(key)]) => {
-                let value = self.environment.config.get(key);
+                let value = self.setting(key);
                 Value::Option(value.map(|value| Box::new(Value::String(value.clone()))))
             }
             ("attempt", []) => Value::U32(self.environment.attempt),

@@ -6,12 +6,16 @@
 use super::recorded::RecordedDeployments;
 use super::remote::RemoteCapability;
 use crate::assembly::{self, Parts};
+use crate::manifest::SecretReference;
 use crate::manifest::processes::{Agent, Machine, Processes, Purpose};
+use crate::manifest::secrecy::is_credential;
 use crate::manifest::{BuiltinCapabilities, Manifest, NativeSection, OutsideSection, text_file};
 use crate::workers::message::{PrepareMessage, ToolServer};
 use futures_util::future::BoxFuture;
 use manes_engine::content::{own, snippet};
-use manes_engine::deploy::{AGENT, AgentHosts, Deployment, DeploymentBody};
+use manes_engine::deploy::{
+    AGENT, AgentHosts, Deployment, DeploymentBody, NOT_SECRET_SETTING, listed, revealed,
+};
 use manes_engine::provider::process::ProgramHost;
 use manes_engine::provider::{Capabilities, HostProviders, ProviderFactory, SendableSecrets};
 use manes_engine::providers::introspection::{self, Introspection};
@@ -232,6 +236,35 @@ impl Plan<'_> {
         Ok(secrets)
     }
 
+    /// The granted variables, with their values on this host.
+    fn variables(&mut self, body: &DeploymentBody) -> Result<Vec<(String, String)>, String> {
+        let (real, public) = (
+            revealed(&body.config),
+            listed(&body.config, NOT_SECRET_SETTING),
+        );
+        let mut found = Vec::new();
+        for name in &body.grants.env {
+            let lack = |what: &str| {
+                format!(
+                    "the variable {name}, which {} is granted, {what}",
+                    body.name
+                )
+            };
+            let value = match real.get(name) {
+                Some(secret) => {
+                    let reference = SecretReference(secret.clone());
+                    self.manifest()?.secret(&reference)?.reveal().to_owned()
+                }
+                None => std::env::var(name).map_err(|_| lack("is not set"))?,
+            };
+            if !real.contains_key(name) && !public.contains(name) && is_credential(name, &value) {
+                return Err(lack("holds a credential here; make it a [secret.NAME]"));
+            }
+            found.push((name.clone(), value));
+        }
+        Ok(found)
+    }
+
     /// The code and the capabilities of the agent, or of one of its capabilities.
     fn parts<'a>(&'a mut self, body: &'a DeploymentBody) -> BoxFuture<'a, Result<Parts, Refusal>> {
         Box::pin(async move {
@@ -279,10 +312,10 @@ impl Plan<'_> {
                 };
                 capabilities.insert(interface.clone(), provider);
             }
-            let env = match self.pinned {
+            let env = match self.pinned.is_some() {
                 // A leader runs an agent also without some of its variables.
-                Some(_) => Vec::new(),
-                None => variables(body)?,
+                true => Vec::new(),
+                false => self.variables(body)?,
             };
             Ok(Parts {
                 component,
@@ -448,20 +481,6 @@ fn check_place(grants: &Grants, hosts: Option<AgentHosts>) -> Result<(), String>
         )),
         None | Some(AgentHosts::All) => Ok(()),
     }
-}
-
-/// The granted variables, with their values on this host.
-fn variables(body: &DeploymentBody) -> Result<Vec<(String, String)>, String> {
-    let value = |name: &String| {
-        let value = std::env::var(name).map_err(|_| {
-            format!(
-                "the variable {name}, which {} is granted, is not set",
-                body.name
-            )
-        })?;
-        Ok((name.clone(), value))
-    };
-    body.grants.env.iter().map(value).collect()
 }
 
 #[cfg(test)]

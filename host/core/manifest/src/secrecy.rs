@@ -1,4 +1,10 @@
-//! Decides whether the value of a variable may be recorded. A credential can have any name, so only known kinds of settings may.
+//! Tells credentials from settings. A credential can have any name, so a draft grants only known kinds of settings ([`Secrecy`]).
+//! A refusal must not hit a setting, so it needs more evidence ([`is_credential`]).
+
+mod certain;
+
+pub use certain::is_credential;
+pub(crate) use certain::{credential_in, is_stand_in, leaves, names_credential, reference};
 
 /// Words in the name of a credential.
 const SECRET_WORDS: &str = "AUTH CREDENTIAL CREDENTIALS DSN KEY PASS PAT PWD TOKEN WEBHOOK";
@@ -17,7 +23,7 @@ const SETTING_ENDS: &str = "API_BASE BASE_URL BUCKET CHOICE COLLECTION COUNT CUR
 
 /// What is known about a variable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Secrecy {
+pub enum Secrecy {
     /// It is clearly a setting.
     Harmless,
     /// It may be a credential. Only the user can tell.
@@ -28,11 +34,15 @@ pub(super) enum Secrecy {
 
 impl Secrecy {
     /// Judges a variable by its name, the values that are set for it, and its value in an example file.
-    pub(super) fn of(name: &str, set: &[&str], example: Option<&str>) -> Self {
+    #[must_use]
+    pub fn of(name: &str, set: &[&str], example: Option<&str>) -> Self {
         let values = set.iter().copied().chain(example);
         let values: Vec<&str> = values.filter(|value| !value.is_empty()).collect();
         let all_are =
             |kind: fn(&str) -> bool| !values.is_empty() && values.iter().copied().all(kind);
+        if values.iter().any(|value| is_credential(name, value)) {
+            return Self::Credential;
+        }
         let name = format!("_{}_", name.to_uppercase());
         let ends_in = |list| words(list).any(|end| name.ends_with(&end));
         // A switch such as READ_API_KEYS_FROM_CONFIG only speaks of credentials.
