@@ -110,6 +110,9 @@ impl Ledger for PausableLedger {
     fn change_keys(&self, change: KeyChange) -> BoxFuture<'_, Result<PublicKey, LedgerError>> {
         self.inner.change_keys(change)
     }
+    fn keyring(&self) -> manes_ledger::Keyring {
+        self.inner.keyring()
+    }
     fn other_hosts(&self) -> BoxFuture<'_, Result<Vec<PublicKey>, LedgerError>> {
         self.inner.other_hosts()
     }

@@ -113,6 +113,9 @@ impl Ledger for CuttableLedger {
     fn change_keys(&self, change: KeyChange) -> BoxFuture<'_, Result<PublicKey, LedgerError>> {
         self.inner.change_keys(change)
     }
+    fn keyring(&self) -> manes_ledger::Keyring {
+        self.inner.keyring()
+    }
     fn other_hosts(&self) -> BoxFuture<'_, Result<Vec<PublicKey>, LedgerError>> {
         self.inner.other_hosts()
     }

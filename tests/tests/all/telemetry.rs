@@ -17,7 +17,7 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{self, Receiver};
 
 /// A collector that refuses its first request.
-fn collector() -> (String, Receiver<Vec<u8>>) {
+pub(crate) fn collector() -> (String, Receiver<Vec<u8>>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = format!("http://{}", listener.local_addr().expect("an address"));
     let (sender, bodies) = mpsc::channel();

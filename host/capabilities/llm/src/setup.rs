@@ -354,7 +354,10 @@ fn key(manifest: &Manifest, section: &ModelSection) -> Result<Option<SecretValue
         .iter()
         .filter_map(|name| dotenv::credential(&manifest.folder, name).ok());
     match values.find(|value| !value.trim().is_empty()) {
-        Some(value) => Ok(Some(SecretValue::new(value.trim().to_owned()))),
+        Some(value) => {
+            manes_engine::credentials::note_secret(variable, value.trim());
+            Ok(Some(SecretValue::new(value.trim().to_owned())))
+        }
         None if dotenv::file(&manifest.folder).is_file()
             && let Err(why) = dotenv::credential(&manifest.folder, variable) =>
         {

@@ -6,7 +6,7 @@ use manes_engine::abort::AbortReason;
 use manes_engine::content::native::JsonBytes;
 use manes_engine::content::own;
 use manes_engine::journal::LastHeard;
-use manes_engine::journal::logins::{Logins, RequestTexts};
+use manes_engine::legacy::logins::{Logins, RequestTexts};
 use manes_manifest::SecretValue;
 use manes_process::conceal;
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,8 @@ pub(crate) struct Reporter {
     pub(crate) lines: mpsc::UnboundedSender<String>,
     pub(crate) rules: Arc<OwnRules>,
     pub(crate) heard: LastHeard,
-    pub(crate) logins: Logins,
+    /// Present if the turn is recorded in the form of version 0.6.
+    pub(crate) logins: Option<Logins>,
     pub(crate) secrets: Vec<SecretValue>,
     /// The header of the agent's section, for advice.
     pub(crate) section: String,
@@ -75,7 +76,6 @@ impl Reporter {
     pub(crate) async fn note(&self, kind: &str, mut json: Json) {
         conceal(&mut json, &self.secrets);
         let message = Message::new(kind, &json);
-        self.check_logins(&message).await;
         self.send(News::Note(message)).await;
     }
 
@@ -107,11 +107,10 @@ impl Reporter {
             self.prepare_http(&mut args);
         }
         let message = Message::new(function, &args);
-        self.check_logins(&message).await;
         self.send(News::Request(message, reply)).await;
     }
 
-    /// Hides the credentials of logins, and chooses the shorter encoding of the body.
+    /// Chooses the shorter encoding of the body.
     fn prepare_http(&self, args: &mut Json) -> Option<()> {
         let mut request = HttpRequest::deserialize(args.get(0)?).ok()?;
         let authorizations = request
@@ -127,23 +126,12 @@ impl Reporter {
                 JsonBytes::Base64(_) => &mut binary,
             },
         };
-        self.logins.hide(texts);
+        if let Some(logins) = &self.logins {
+            logins.hide(texts);
+        }
         request.body = request.body.decode()?.into();
         *args = json!([request]);
         Some(())
-    }
-
-    async fn check_logins(&self, Message { kind, json }: &Message) {
-        if self.logins.are_in(json) {
-            let place = match kind.as_str() {
-                END => "its result",
-                HTTP => "a request, outside the usual fields",
-                "log" | "stderr" | "stdout" => "its output",
-                "memory.put" => "its kept state",
-                _ => "a call of a model or a tool",
-            };
-            self.warn(format!("the ledger records a credential of the program's login, because the program has put it into {place}; see \"A program's own logins\" in docs/secrets.md")).await;
-        }
     }
 
     /// Makes a request for an intercepted client. Dropping the answers gives it up.

@@ -7,7 +7,7 @@ use crate::site::Site;
 use crate::transcript::Answer;
 use manes_engine::abort::AbortReason;
 use manes_engine::journal::LastHeard;
-use manes_engine::journal::logins::Logins;
+use manes_engine::legacy::logins::Logins;
 use manes_engine::limits::Limits;
 use manes_engine::scheduling::capacity::{Capacity, ProcessMemory};
 use manes_manifest::SecretValue;
@@ -50,7 +50,7 @@ pub(crate) struct Start {
     pub(crate) secrets: Vec<SecretValue>,
     pub(crate) rules: OwnRules,
     pub(crate) heard: LastHeard,
-    pub(crate) logins: Logins,
+    pub(crate) logins: Option<Logins>,
     /// The header of the agent's section, for advice.
     pub(crate) section: String,
     pub(crate) is_sealed: bool,
@@ -64,7 +64,7 @@ pub(crate) struct Process {
     /// Who waits for each request, by its number in the record.
     replies: HashMap<u64, Reply>,
     lines: mpsc::UnboundedSender<String>,
-    logins: Logins,
+    logins: Option<Logins>,
     watch: Arc<Mutex<Option<Watch>>>,
     /// The site and the first line of the next spare process.
     successor: Option<(Arc<Site>, String)>,
@@ -171,7 +171,12 @@ impl Process {
     }
 
     pub(crate) fn answer(&mut self, answer: &Answer) {
-        let (number, fields) = (&answer.id, self.logins.unseal(&answer.fields));
+        let number = &answer.id;
+        let unsealed = self
+            .logins
+            .as_ref()
+            .map(|logins| logins.unseal(&answer.fields));
+        let fields = unsealed.unwrap_or_else(|| answer.fields.clone());
         match self.replies.get(number) {
             Some(Reply::Line(id)) => {
                 self.write(fields.replacen('{', &format!("{{\"id\":{id},"), 1))

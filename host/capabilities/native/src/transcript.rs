@@ -149,11 +149,6 @@ impl Transcript {
         (is_owed || answers.any(Answer::is_result)) && !self.messages.iter().any(cancels)
     }
 
-    /// True if the program has been told this text.
-    pub(crate) fn shows(&self, text: &str) -> bool {
-        self.first_line.contains(text) || self.answers.iter().any(|one| one.fields.contains(text))
-    }
-
     /// The times of the first line and of the last answer, since 1970.
     pub(crate) fn span(&self) -> (Duration, Duration) {
         let time = |json: &str| {

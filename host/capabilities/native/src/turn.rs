@@ -20,6 +20,7 @@ use manes_format::value::Value;
 use manes_manifest::processes::Purpose;
 use manes_manifest::{MODELS_SETTING, PROGRAM_SETTING, SecretValue};
 use manes_policy::diff::Difference;
+use manes_policy::grants::Edition;
 use serde_json::{Map, Value as Json, json};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -197,10 +198,6 @@ impl Turn {
                     }
                 }
                 News::Request(request, reply) => {
-                    let attempt = self.guest.journal.subject();
-                    if (attempt.logins).has_open_grant(|value| self.transcript.shows(value)) {
-                        tracing::warn!(target: "manes::manifest", "the ledger yields the tokens of a login of {}, because it records the code or token with which the program asks for them; see \"A program's own logins\" in docs/secrets.md", attempt.agent);
-                    }
                     let number = self.transcript.last_id + 1;
                     process.expect(number, reply);
                     if request.kind == END {
@@ -313,7 +310,8 @@ impl Turn {
             spare_line: spare::line_for(&line).filter(|_| built.spare && setup.may_start_early()),
             first_line: Json::from(line).to_string(),
             secrets: secrets.clone(),
-            logins: self.guest.journal.subject().logins.clone(),
+            logins: (self.guest.grants.edition == Edition::Before0_7)
+                .then(|| self.guest.journal.subject().logins.clone()),
             heard: self.guest.journal.subject().heard.clone(),
             rules: OwnRules::new(setup, &self.guest),
             section: section(&setup.agent),

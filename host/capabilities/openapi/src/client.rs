@@ -9,7 +9,7 @@ use crate::spec::Spec;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use manes_engine::content::partial::Loss;
-use manes_engine::provider;
+use manes_engine::credentials;
 use manes_engine::provider::per_user::ActingUser;
 use manes_engine::provider::renewable::Renewable;
 use manes_engine::provider::user_secret::NoCredential;
@@ -90,8 +90,8 @@ fn basic(key: &str) -> String {
 
 /// A credential as requests have it, and as libraries for addresses and for JSON write it.
 fn spellings(credential: &str) -> Vec<String> {
-    let mut all = provider::spellings(credential);
-    all.extend(provider::spellings(&basic(credential)));
+    let mut all = credentials::spellings(credential);
+    all.extend(credentials::spellings(&basic(credential)));
     all.insert(encoded(credential));
     Vec::from_iter(all)
 }

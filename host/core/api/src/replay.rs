@@ -96,6 +96,9 @@ pub struct ReplayReport {
     /// the recorded ones.
     #[serde(default)]
     pub shifted_clocks: Vec<String>,
+    /// The kinds of the credentials for which this run had stand-ins, such as `cookie`, because this machine lacks their key.
+    #[serde(default)]
+    pub stand_ins: Vec<String>,
 }
 
 /// Which attempts of a flow to replay.

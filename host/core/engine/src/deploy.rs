@@ -187,12 +187,6 @@ impl Deployment {
         variables(&self.config, &self.env)
     }
 
-    /// The real values of the secrets that the agent or one of its capabilities can read. They stay the same while it is deployed.
-    #[must_use]
-    pub fn revealed_values(&self) -> Vec<String> {
-        revealed_values(&self.config, &self.env, &self.capabilities)
-    }
-
     /// How much the agent has computed recently on this host.
     #[must_use]
     pub fn load(&self) -> AgentLoad {
@@ -263,20 +257,6 @@ pub fn revealed(config: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         .get(REVEALED_SETTING)
         .map(|json| serde_json::from_str(json));
     names.and_then(Result::ok).unwrap_or_default()
-}
-
-/// The values of these variables in `env`, and those of the capabilities that the component uses.
-pub(crate) fn revealed_values(
-    config: &BTreeMap<String, String>,
-    env: &[(String, String)],
-    capabilities: &Capabilities,
-) -> Vec<String> {
-    let names = revealed(config);
-    let own = env.iter().filter(|(name, _)| names.contains_key(name));
-    let used = capabilities
-        .values()
-        .flat_map(|capability| capability.revealed_values());
-    own.map(|(_, value)| value.clone()).chain(used).collect()
 }
 
 /// True if a component with these settings cannot start without a provider of this granted interface.

@@ -1,5 +1,7 @@
 //! Reads the records of earlier versions.
 
+pub mod logins;
+
 use crate::content::LOST_ANSWERS_SETTING;
 use manes_policy::marks::OLD_BUDGET_REFUSAL;
 use std::collections::BTreeMap;

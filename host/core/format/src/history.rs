@@ -10,6 +10,7 @@
 
 use crate::cbor::{CborError, CborReader, CborWriter};
 use crate::ids::Digest;
+use crate::sealed::STAND_IN;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -120,7 +121,8 @@ impl CallHistory {
             }
         }
         r.expect_end()?;
-        if Digest::of(&args) != expected {
+        // A reader without the key gets stand-ins in the arguments, and one in the place of their hash.
+        if expected.0 != [STAND_IN; 32] && Digest::of(&args) != expected {
             return Err(CborError::Type {
                 at: 0,
                 expected: "edits of this history",
@@ -192,6 +194,41 @@ impl CallHistory {
         let outcomes = self.outcomes.get(call.outcomes_from..).unwrap_or_default();
         Some([call.args.as_slice(), outcomes].concat())
     }
+}
+
+/// Where `edits` contain the hash of their arguments.
+///
+/// # Errors
+/// The edits are malformed.
+pub fn place_of_hash(edits: &[u8]) -> Result<Range<usize>, CborError> {
+    let mut r = CborReader::new(edits);
+    r.array()?;
+    let length = r.bytes()?.len();
+    Ok(r.position() - length..r.position())
+}
+
+/// The new bytes in `edits`: the range of each piece in the arguments, and its position in the edits.
+///
+/// # Errors
+/// The edits are malformed.
+pub fn new_pieces(edits: &[u8]) -> Result<Vec<(Range<usize>, usize)>, CborError> {
+    let mut r = CborReader::new(edits);
+    let items = r.array()?;
+    r.skip()?;
+    let (mut pieces, mut start) = (Vec::new(), 0_usize);
+    for _ in 1..items {
+        let length = if r.peek()? >> 5 == 2 {
+            let length = r.bytes()?.len();
+            pieces.push((start..start + length, r.position() - length));
+            length
+        } else {
+            r.array()?;
+            r.skip()?;
+            usize::try_from(r.uint()?).unwrap_or(usize::MAX)
+        };
+        start = start.saturating_add(length);
+    }
+    Ok(pieces)
 }
 
 /// One part of arguments.

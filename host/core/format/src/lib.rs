@@ -19,6 +19,7 @@ pub mod packed;
 pub mod program;
 pub mod receipt;
 pub mod record;
+pub mod sealed;
 pub mod segment;
 pub mod tree;
 pub mod value;

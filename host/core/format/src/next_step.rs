@@ -145,6 +145,7 @@ impl ActivationState {
             | RecordKind::Forgotten
             | RecordKind::Workspace
             | RecordKind::Witness
+            | RecordKind::Keyring
             | RecordKind::Lead
             | RecordKind::Fork
             | RecordKind::Memory

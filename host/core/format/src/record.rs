@@ -83,13 +83,15 @@ pub enum RecordKind {
     Workspace,
     /// A witness has cosigned a checkpoint, or has refused it because it knows another tree. See [`crate::witness`].
     Witness,
+    /// The keys that seal credentials, encrypted for each host. A record about a host key can have the same body.
+    Keyring,
     /// A kind of a later version.
     Unknown(u64),
 }
 
 impl RecordKind {
     /// All known kinds with their names, in the order of their numbers.
-    const NAMES: [(Self, &'static str); 30] = [
+    const NAMES: [(Self, &'static str); 31] = [
         (Self::Genesis, "genesis"),
         (Self::Key, "key"),
         (Self::Deployment, "deployment"),
@@ -120,6 +122,7 @@ impl RecordKind {
         (Self::Retry, "retry"),
         (Self::Workspace, "workspace"),
         (Self::Witness, "witness"),
+        (Self::Keyring, "keyring"),
     ];
 
     /// Names of all known kinds, for display.
@@ -161,6 +164,7 @@ impl RecordKind {
             Self::Retry => 27,
             Self::Workspace => 28,
             Self::Witness => 29,
+            Self::Keyring => 30,
             Self::Unknown(number) => number,
         }
     }

@@ -787,6 +787,7 @@ impl ChainVerifier {
             | RecordKind::Forgotten
             | RecordKind::Workspace
             | RecordKind::Witness
+            | RecordKind::Keyring
             | RecordKind::Dismiss
             | RecordKind::Retry
             | RecordKind::Fork => {}

@@ -3,12 +3,13 @@
 use crate::derived::DerivedFiles;
 use crate::error::LedgerError;
 use crate::excerpts::Excerpts;
+use crate::sealing::{Hidden, Keyring};
 use crate::tag::Tag;
 use bytes::Bytes;
 use manes_format::absent::Erasure;
 use manes_format::block::Block;
 use manes_format::ids::{Digest, FlowId, LedgerId, PublicKey, unhex};
-use manes_format::record::{Envelope, Record};
+use manes_format::record::{Envelope, Record, RecordKind};
 use std::borrow::Cow;
 use std::fmt::Debug;
 use std::ops::Range;
@@ -39,8 +40,55 @@ pub struct Entry {
     pub envelope: Arc<Envelope>,
     /// Leaf hash of the envelope. It identifies the record.
     pub leaf: Digest,
-    /// The body; `None` if the record has no body or the body is not stored.
+    /// The body, with stand-ins for its credentials; `None` if the record has no body or the body is not stored.
     pub body: Option<Bytes>,
+    /// These credentials, if it has some.
+    pub hidden: Option<Arc<Hidden>>,
+}
+
+impl Entry {
+    /// The body with its credentials, for an agent or for the recipient of a result. Whatever only shows a record uses [`Entry::body`].
+    /// `None` if the body is missing, or if this machine lacks the key.
+    #[must_use]
+    pub fn clear_body(&self) -> Option<Bytes> {
+        let body = self.body.as_ref()?;
+        match self.hidden.as_deref() {
+            None => Some(body.clone()),
+            Some(hidden) if hidden.is_locked() => None,
+            Some(hidden) => Some(hidden.restored(body, |_, _| true).into()),
+        }
+    }
+
+    /// Puts the credentials back into [`Entry::body`]. If the entry [is locked](Entry::is_locked), the stand-ins stay.
+    pub fn open(&mut self) {
+        if let (Some(body), Some(hidden)) = (&mut self.body, &self.hidden) {
+            *body = hidden.restored(body, |_, _| true).into();
+        }
+    }
+
+    /// Drops its credentials, for a reader who is not their recipient. A question keeps them, because its approver needs some.
+    pub fn keep_stand_ins(&mut self) {
+        if self.envelope.kind() != RecordKind::Question {
+            self.hidden = None;
+        }
+    }
+
+    /// Checks that an agent or a recipient can get it. Neither may take a stand-in for the real value.
+    ///
+    /// # Errors
+    /// It [is locked](Entry::is_locked).
+    pub fn check_unlocked(&self) -> Result<(), LedgerError> {
+        match self.is_locked() {
+            true => Err(LedgerError::Locked { record: self.index }),
+            false => Ok(()),
+        }
+    }
+
+    /// True if it has credentials whose key this machine lacks.
+    #[must_use]
+    pub fn is_locked(&self) -> bool {
+        self.hidden.as_deref().is_some_and(Hidden::is_locked)
+    }
 }
 
 /// A query that finds records without reading all earlier records.
@@ -292,6 +340,9 @@ pub trait Ledger: RecordSink {
     /// `Keys` and `NoSpace`: nothing changed. `Poisoned`: the change may be in the ledger; opening
     /// the ledger again shows which key is valid.
     fn change_keys(&self, change: KeyChange) -> BoxFuture<'_, Result<PublicKey, LedgerError>>;
+
+    /// The keys that seal and open credentials in bodies.
+    fn keyring(&self) -> Keyring;
 
     /// The keys of the other hosts that may sign blocks of this ledger.
     ///

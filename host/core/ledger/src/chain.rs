@@ -231,6 +231,10 @@ impl BlockSealer {
         Record::new(envelope, Some((self.system.salt(), erasure.encode())), true)
     }
 
+    pub(super) const fn system(&self) -> &System {
+        &self.system
+    }
+
     /// This host's key.
     pub(super) const fn host(&self) -> PublicKey {
         self.host

@@ -323,7 +323,7 @@ impl LedgerWriter {
         self.chain
             .begin(keystore.next_incarnation(&self.store.id, last)?);
         self.log = Some(CommittedLog::new(log, self.chain.verifier()));
-        self.write_block(records)?;
+        self.write_with_keys(records)?;
         Ok(())
     }
 }

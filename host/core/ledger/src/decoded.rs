@@ -149,6 +149,7 @@ impl DecodedRecord {
             envelope: self.envelope.clone(),
             leaf: self.leaf,
             body,
+            hidden: None,
         }
     }
 }

@@ -15,6 +15,7 @@ use crate::excerpts::Excerpts;
 use crate::opening;
 use crate::options::LedgerOptions;
 use crate::reader::LedgerReader;
+use crate::sealing::Keyring;
 use crate::shared_log::SharedLog;
 use crate::store::BlockStore;
 use crate::stored_blocks::StoredBlocks;
@@ -394,6 +395,10 @@ impl Ledger for EmbeddedLedger {
 
     fn change_keys(&self, change: KeyChange) -> BoxFuture<'_, Result<PublicKey, LedgerError>> {
         self.ask_and_delay_positions(|reply| WriterMessage::Keys(change, reply))
+    }
+
+    fn keyring(&self) -> Keyring {
+        self.store.keys.ring()
     }
 
     fn other_hosts(&self) -> BoxFuture<'_, Result<Vec<PublicKey>, LedgerError>> {

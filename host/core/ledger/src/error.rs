@@ -50,6 +50,14 @@ pub enum LedgerError {
         /// The reason.
         why: String,
     },
+    /// A record has sealed credentials, and this machine has not got their key.
+    #[error(
+        "this host lacks the key for the credentials in record {record}; restore MANES_HOME/keys, and start the host again"
+    )]
+    Locked {
+        /// The position of the record.
+        record: u64,
+    },
     /// The server of a shared ledger, or one of its hosts, would keep erased content.
     #[error("cannot erase content of the shared ledger: {why}")]
     SharedErasure {

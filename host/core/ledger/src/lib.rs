@@ -8,6 +8,7 @@
 //! | `api`, `error` | the interface and its errors |
 //! | `chain`, `checkpoints` | sealing the next block; signing and storing checkpoints |
 //! | `writer`, `rekey` | the writer thread: group commit and key changes |
+//! | `sealing`, `handover` | the keys that encrypt credentials in bodies, and how each host gets them |
 //! | `positions` | positions of records that are not durable yet |
 //! | `open_segment`, `artifacts`, `files` | file layout, and when bytes are durable |
 //! | `packing` | storing once what a conversation repeats |
@@ -25,7 +26,7 @@
 //! - An append is acknowledged after its sync, never before.
 //! - One thread owns the chain and the files that grow. All other threads only read.
 //! - A failed write or sync is never retried.
-//! - The folder contains no private key. The [key store](crate::keystore) has the keys and the
+//! - The folder contains no key in clear. The [key store](crate::keystore) has the keys and the
 //!   latest checkpoint.
 
 #[cfg(test)]
@@ -47,6 +48,7 @@ mod error;
 mod excerpts;
 mod files;
 mod genesis;
+mod handover;
 mod health;
 mod index;
 pub mod keystore;
@@ -63,6 +65,7 @@ mod reader;
 pub mod records;
 mod rekey;
 mod scan;
+mod sealing;
 mod shared_log;
 mod snapshot;
 mod store;
@@ -90,6 +93,7 @@ pub use options::{LedgerOptions, RollbackPolicy};
 pub use ranges::RecordRanges;
 pub use reader::LedgerReader;
 pub use scan::LedgerEnd;
+pub use sealing::{Hidden, Keyring, SealingKey};
 pub use shared_log::{NextBlock, PROTOCOL, PendingCut, SharedLog};
 pub use stored_blocks::StoredBlocks;
 pub use tag::Tag;

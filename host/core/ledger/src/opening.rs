@@ -280,7 +280,7 @@ impl LedgerOpener {
         let incarnation = self.keystore.next_incarnation(&genesis.id, 0)?;
         let mut writer = self.new_writer(genesis.id, genesis.host, incarnation, only)?;
         writer.log = log.map(|log| CommittedLog::new(log, writer.chain.verifier()));
-        if let Err(error) = writer.write_block([genesis.records, records].concat()) {
+        if let Err(error) = writer.write_with_keys([genesis.records, records].concat()) {
             // Another host may have created the shared ledger at the same time. This folder will then
             // hold a copy of that ledger.
             if writer.log.is_some() {
@@ -389,12 +389,12 @@ impl LedgerOpener {
         let incarnation = self.keystore.next_incarnation(&id, seen)?;
         let mut writer = self.continue_writer(id, found, key, incarnation, only)?;
         restored.extend(erasure.map(|erasure| writer.chain.erasure(&erasure, OPERATOR)));
-        if !restored.is_empty() {
-            if let Some(excerpts) = writer.derived_files().excerpts() {
-                excerpts.clear()?;
-            }
-            writer.restored = Some(writer.write_block(restored)?.first);
+        let is_restored = !restored.is_empty();
+        if is_restored && let Some(excerpts) = writer.derived_files().excerpts() {
+            excerpts.clear()?;
         }
+        let written = writer.write_with_keys(restored)?;
+        writer.restored = written.filter(|_| is_restored).map(|block| block.first);
         // Covers the verified blocks after the last checkpoint. On a full disk, this may wait.
         if let Err(error) = writer.sign_and_snapshot() {
             writer.store.health.check()?;
@@ -644,7 +644,7 @@ impl LedgerOpener {
         only: Box<dyn DiskLock>,
     ) -> LedgerWriter {
         let durable = Some(watch::Sender::new(index.records()));
-        let store = Arc::new(BlockStore::new(id, self.files, index));
+        let store = Arc::new(BlockStore::new(id, self.files, index, Some(self.keystore)));
         LedgerWriter {
             clock: self.system.clock,
             waiting: VecDeque::new(),

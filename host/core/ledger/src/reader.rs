@@ -9,6 +9,7 @@ use crate::checkpoints::extends;
 use crate::derived::DerivedFiles;
 use crate::error::{LedgerError, OpenError};
 use crate::files::LedgerFiles;
+use crate::keystore::Keystore;
 use crate::scan::{LedgerEnd, LedgerScan};
 use crate::snapshot;
 use crate::store::BlockStore;
@@ -48,7 +49,7 @@ impl LedgerReader {
     }
 
     /// Like [`LedgerReader::open`], but skips the blocks that a host with its keys in `home` has already
-    /// verified.
+    /// verified, and opens sealed credentials with these keys.
     ///
     /// # Errors
     /// Like [`LedgerReader::open`].
@@ -96,7 +97,8 @@ impl LedgerReader {
             extends(&scan.verifier, &note)
                 .map_err(|error| OpenError::extends(checkpoint, error))?;
         }
-        let store = BlockStore::new(id, files, index);
+        let keystore = home.map(|home| Keystore::new(home, files.disk.clone()));
+        let store = BlockStore::new(id, files, index, keystore);
         Ok(Self {
             store,
             state: Mutex::new(ReaderState { scan, end }),

@@ -159,6 +159,30 @@ pub trait Records {
     }
 }
 
+/// Records for a reader who gets only the stand-ins of credentials.
+#[derive(Debug)]
+pub struct WithStandIns<'a, R>(pub &'a R);
+
+impl<R: Records> Records for WithStandIns<'_, R> {
+    fn id(&self) -> LedgerId {
+        self.0.id()
+    }
+    fn window(&self, from: u64, max: usize) -> Result<Vec<Entry>, LedgerError> {
+        let mut entries = self.0.window(from, max)?;
+        entries.iter_mut().for_each(Entry::keep_stand_ins);
+        Ok(entries)
+    }
+    fn artifact(&self, digest: &Digest) -> Result<Option<Bytes>, LedgerError> {
+        self.0.artifact(digest)
+    }
+    fn positions(&self, about: &RecordQuery) -> Result<Vec<u64>, LedgerError> {
+        self.0.positions(about)
+    }
+    fn derived(&self) -> Option<DerivedFiles> {
+        self.0.derived()
+    }
+}
+
 impl Records for LedgerReader {
     fn id(&self) -> LedgerId {
         Self::id(self)

@@ -39,7 +39,7 @@ impl LedgerWriter {
         let record = record.map_err(|why| LedgerError::Keys {
             why: why.to_owned(),
         })?;
-        self.write_block(vec![record]).map(drop)
+        self.write_with_keys(vec![record]).map(drop)
     }
 
     fn rotate(&mut self, keep_old: bool) -> Result<PublicKey, LedgerError> {
@@ -78,7 +78,7 @@ impl LedgerWriter {
         records: Vec<Record>,
     ) -> Result<(), LedgerError> {
         let before = self.chain.rekey(key);
-        let written = self.write_block(records);
+        let written = self.write_with_keys(records);
         if let Err(LedgerError::NoSpace { .. }) = &written {
             self.chain.rekey(before);
         }

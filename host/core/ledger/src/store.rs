@@ -13,9 +13,11 @@ use crate::index::{
     BlockCache, BlockLocation, IndexEntry, LedgerIndex, LocatedBlock, OpenIndex, ScannedBlock,
     moved_name,
 };
+use crate::keystore::Keystore;
 use crate::legacy;
 use crate::packing::unpack;
 use crate::positions::RecordPositions;
+use crate::sealing::KnownKeys;
 use bytes::Bytes;
 use manes_format::block::Block;
 use manes_format::ids::{Digest, LedgerId};
@@ -47,13 +49,20 @@ pub(super) struct BlockStore {
     /// Held while an artifact is stored: two artifacts of the same name would write the same new file, and a cut of
     /// the shared log would miss the artifact.
     pub(super) artifacts: Mutex<()>,
+    pub(super) keys: KnownKeys,
     index: RwLock<LedgerIndex>,
     cache: Mutex<BlockCache>,
 }
 
 impl BlockStore {
-    pub(super) fn new(id: LedgerId, files: LedgerFiles, index: LedgerIndex) -> Self {
+    pub(super) fn new(
+        id: LedgerId,
+        files: LedgerFiles,
+        index: LedgerIndex,
+        keystore: Option<Keystore>,
+    ) -> Self {
         Self {
+            keys: KnownKeys::new(keystore),
             id,
             files,
             health: Health::default(),
@@ -343,6 +352,17 @@ impl BlockStore {
 
 impl BlockStore {
     pub(super) fn read(&self, from: u64, max: usize) -> Result<Vec<Entry>, LedgerError> {
+        let mut entries = self.read_stored(from, max)?;
+        for entry in &mut entries {
+            if let Some(body) = &entry.body {
+                entry.hidden = self.hidden(body)?.map(Arc::new);
+            }
+        }
+        Ok(entries)
+    }
+
+    /// Reads entries without looking for their sealed credentials.
+    pub(super) fn read_stored(&self, from: u64, max: usize) -> Result<Vec<Entry>, LedgerError> {
         let mut entries = Vec::new();
         let mut next = from;
         let mut bytes = 0;

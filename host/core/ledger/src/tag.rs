@@ -36,6 +36,8 @@ pub enum Tag {
     Witness(PublicKey),
     /// The first record of each witness.
     Witnesses,
+    /// The records that hand over the keys for sealed credentials.
+    Keyrings,
 }
 
 /// A tag as the index stores it. Like the id of a flow, it needs no further hashing.
@@ -62,6 +64,7 @@ impl Tag {
                 None => ([0; 16], 6),
             },
             Self::Witnesses => ([0; 16], 6),
+            Self::Keyrings => ([0; 16], 7),
         };
         key[7] ^= list;
         key
@@ -84,7 +87,8 @@ impl Tag {
             (RecordKind::Fork, _) => [envelope.origin.map(Self::Forks), None],
             (RecordKind::Erasure, _) => [Some(Self::Erasures), None],
             (RecordKind::Lead, _) => [Some(Self::Leads), None],
-            (RecordKind::Key, _) => [Some(Self::Keys), None],
+            (RecordKind::Key, _) => [Some(Self::Keys), envelope.body.map(|_| Self::Keyrings)],
+            (RecordKind::Keyring, _) => [Some(Self::Keyrings), None],
             (RecordKind::Witness, _) => {
                 let first = envelope.cause.is_none().then_some(Self::Witnesses);
                 [envelope.key.map(Self::Witness), first]

@@ -7,6 +7,7 @@ pub(crate) mod user_secrets;
 
 use crate::{Manifest, SecretReference, SecretSection, SecretValue, VariableValue};
 use http::{HeaderMap, HeaderName, HeaderValue};
+use manes_engine::credentials::note_secret;
 use manes_engine::provider::renewable::{Reading, Renewable};
 use manes_engine::provider::{SendableSecret, SendableValue};
 use std::collections::{BTreeMap, BTreeSet};
@@ -131,7 +132,9 @@ impl Manifest {
             format!("{NO_SECTION} [secret.{name}]; add it with `env`, `file` or `command`")
         })?;
         let value = section.read(&self.folder);
-        value.map_err(|why| format!("cannot read the secret {name}: {why}"))
+        let value = value.map_err(|why| format!("cannot read the secret {name}: {why}"))?;
+        note_secret(name, value.reveal());
+        Ok(value)
     }
 
     /// Reads a value. Adds it to `secrets` if it is a credential.

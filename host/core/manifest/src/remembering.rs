@@ -49,14 +49,40 @@ impl Manifest {
         ))
     }
 
-    /// No delivery of a webhook has a user.
-    pub(crate) fn webhooks_without_users(&self) -> Vec<Placed<'_>> {
+    /// No delivery of a webhook has a user, and neither has a message of an input without `user`.
+    pub(crate) fn sources_without_users(&self) -> Vec<Placed<'_>> {
+        let hooks = self.webhook.iter().map(|(hook, own)| {
+            (
+                format!("deliveries of [webhook.{hook}]"),
+                self.subscribers(&own.topic),
+            )
+        });
+        let inputs = self
+            .nats
+            .inputs
+            .iter()
+            .filter(|(_, own)| own.user.is_none());
+        let inputs = inputs.map(|(input, own)| {
+            let first = match (&own.topic, &own.subject) {
+                (Some(topic), _) => self.subscribers(topic),
+                (None, Some(subject)) => {
+                    let takes = |agent: &AgentSection| {
+                        agent.subscribe.iter().any(|own| own.overlaps(subject))
+                    };
+                    let agents = self.agent.iter().filter(|(_, agent)| takes(agent));
+                    agents.map(|(name, _)| name.as_str()).collect()
+                }
+                // Only the server knows the subjects of the stream.
+                (None, None) => Vec::new(),
+            };
+            (format!("messages of [nats.in.{input}]"), first)
+        });
         let mut found = Vec::new();
-        for (hook, section) in &self.webhook {
-            for name in self.reached_from(&self.subscribers(&section.topic)) {
+        for (events, first) in hooks.chain(inputs) {
+            for name in self.reached_from(&first) {
                 if self.remembers_per_user(name) {
                     let fault = format!(
-                        "would let all deliveries of [webhook.{hook}] share one memory, because they have no user"
+                        "would let all {events} share one memory, because they name no user"
                     );
                     let line = ("memory", "memory");
                     let shared = problem(
@@ -138,9 +164,17 @@ mod tests {
     }
 
     #[test]
-    fn a_webhook_needs_a_shared_memory() {
+    fn a_source_without_users_needs_a_shared_memory() {
         let hook = "[webhook.h]\ntopic = 'a'\nsignature = 'github'\nkey = 'secret:k'\n[secret.k]\nenv = 'K'";
-        for (memory, is_refused) in [("true", true), ("'shared'", false)] {
+        let input =
+            "[nats]\nurl = 'nats://127.0.0.1:1'\n[nats.in.i]\nsubject = 'orders'\ntopic = 'a'";
+        let named = format!("{input}\nuser = 'X-Customer'");
+        for (memory, hook, is_refused) in [
+            ("true", hook, true),
+            ("'shared'", hook, false),
+            ("true", input, true),
+            ("true", &named, false),
+        ] {
             let text = format!("{ROLE}\nmemory = {memory}\n{hook}");
             let manifest = Manifest::parse(&text, Path::new("/")).unwrap();
             assert_eq!(

@@ -146,7 +146,7 @@ impl Manifest {
             .chain(budgets)
             .chain(self.idle_lines(catalog))
             .chain(self.undecided_threads())
-            .chain(self.webhooks_without_users())
+            .chain(self.sources_without_users())
             .flat_map(|(kind, name, problems)| {
                 problems.into_iter().map(|problem| RuleProblem {
                     kind: kind.to_owned(),

@@ -1,6 +1,6 @@
 //! Keeps credentials out of a stored manifest, which can never be erased.
 
-use crate::secrecy::is_credential;
+use crate::secrecy::{is_credential, is_stand_in};
 use toml::{Table, Value};
 use toml_parser::Source;
 use toml_parser::lexer::TokenKind;
@@ -47,7 +47,13 @@ fn credential(path: &[&str], value: &Value, public: &[Value]) -> Option<String> 
                 false => is_in_command(&words),
             }
         }
-        ([.., "headers" | "env", name], Value::String(text)) => is_credential(name, text),
+        ([.., "headers" | "env", name], Value::String(text)) => {
+            // Nothing erases a stored manifest, so a name is evidence enough here.
+            let is_key = ["key", "cookie"]
+                .iter()
+                .any(|end| name.to_lowercase().ends_with(end));
+            is_credential(name, text) || (is_key && !is_stand_in(text) && !text.contains("secret:"))
+        }
         ([.., "url" | "proxy" | "ledger"], Value::String(text)) => is_credential("", text),
         _ => false,
     };
@@ -80,6 +86,8 @@ mod tests {
         assert_eq!(storable(&format!("{plain}# was sk-1")).unwrap(), plain);
         for line in [
             "headers.X-Api-Key = 'sk-1'",
+            "headers.Cookie = 'sid=abc'",
+            "env.SHOP_KEY = 'swordfish'",
             "env.DB = 'postgres://ada:sk-1@db/shop'",
             "url = 'https://a.example/mcp?apiKey=sk-1'",
             "command = ['server', '--token', 'sk-1']",

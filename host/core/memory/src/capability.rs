@@ -237,9 +237,13 @@ impl MemoryInstance {
             }));
         }
         let found = entries.get(&full)?;
-        Ok(found.map_or(Json::Null, |found| {
-            entry(key, &found.value, found.version, found.changed_ns)
-        }))
+        Ok(found.map_or(Json::Null, |found| self.given(key, &found)))
+    }
+
+    /// A stored entry as the agent gets it. The records of the attempt then hide the credentials in it too.
+    fn given(&self, key: &str, found: &MemoryEntry) -> Json {
+        self.attempt().credentials.learn_values(&found.hidden);
+        entry(key, &found.value, found.version, found.changed_ns)
     }
 
     /// Checks a change. The call path adds it to the changes of the attempt when the call has succeeded.
@@ -365,6 +369,7 @@ impl MemoryInstance {
                         value,
                         version: entries.version(key)?.0 + 1,
                         changed_ns: self.now_ns(),
+                        hidden: Vec::new(),
                     };
                     found.insert(key.clone(), entry);
                 }
@@ -377,10 +382,7 @@ impl MemoryInstance {
         }
         let shown = found.values().take(limit).map(|found| {
             let key = shown(prefix, &full, &found.key);
-            (
-                found.value.len(),
-                entry(&key, &found.value, found.version, found.changed_ns),
-            )
+            (found.value.len(), self.given(&key, found))
         });
         Ok(limited(shown))
     }
@@ -420,7 +422,7 @@ impl MemoryInstance {
             found.map_err(|_| "the search takes too long; use fewer words".to_owned())??;
         let shown = found.iter().map(|(found, excerpt)| {
             let key = shown(prefix, &full, &found.key);
-            let entry = entry(&key, &found.value, found.version, found.changed_ns);
+            let entry = self.given(&key, found);
             (
                 found.value.len(),
                 json!({ "entry": entry, "excerpt": excerpt }),
@@ -518,6 +520,7 @@ impl Provider for MemoryInstance {
                     MemoryChange {
                         value: None,
                         merge: None,
+                        hidden: Vec::new(),
                         ..*change
                     },
                 )

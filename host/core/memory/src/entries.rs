@@ -4,14 +4,16 @@ use crate::text::unescaped;
 use crate::user::User;
 use manes_api::MemoryEntryView;
 use manes_engine::content::time::rfc3339;
+use manes_engine::credentials::shown_with;
 use manes_engine::journal::Merge;
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::records::Records;
-use manes_ledger::{LedgerError, RecordQuery};
+use manes_ledger::{Hidden, Keyring, LedgerError, RecordQuery};
 use manes_search::words::searchable;
 use rusqlite::functions::FunctionFlags;
+use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 use std::fs::{DirBuilder, OpenOptions};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -19,11 +21,14 @@ use std::path::Path;
 use thiserror::Error;
 
 /// The version of the tables. A file with another version is created again.
-const VERSION: i64 = 5;
+const VERSION: i64 = 6;
+/// The step from the version before. Building the file again would lose its vectors, which have cost money.
+const UPGRADE: &str = "ALTER TABLE entries ADD COLUMN hidden TEXT;";
 /// The number of records that are read at once to rebuild the entries.
 const RECORDS_AT_ONCE: usize = 1_024;
 
-/// `value` is null after the entry was removed. The row stays, so that its version continues to grow.
+/// `value` is null after the entry was removed. The row stays, so that its version continues to grow. `hidden` lists the
+/// credentials in the value as JSON, if its record has sealed some.
 ///
 /// The entries of users are not in the index of words, see `search.rs`. `vectors.rs` explains its table.
 const TABLES: &str = "
@@ -33,7 +38,8 @@ const TABLES: &str = "
         value TEXT,
         version INTEGER NOT NULL,
         changed_ns INTEGER NOT NULL,
-        user BLOB
+        user BLOB,
+        hidden TEXT
     );
     CREATE INDEX owned ON entries(user) WHERE user IS NOT NULL;
     CREATE TABLE users(id BLOB PRIMARY KEY, name TEXT NOT NULL UNIQUE, key BLOB NOT NULL) WITHOUT ROWID;
@@ -83,6 +89,11 @@ pub enum MemoryError {
     /// `manes forget` has begun for the user to whom the work belongs.
     #[error("the user of this work was forgotten")]
     Forgotten,
+    /// A value has credentials whose key this machine lacks.
+    #[error(
+        "the memory contains sealed credentials, whose key this host gets only when it is enrolled; see `manes key`"
+    )]
+    Locked,
     /// Erased content is still in SQLite's log.
     #[error(
         "another program is reading memory.sqlite, so its log cannot be cleared; repeat this command"
@@ -105,13 +116,15 @@ pub struct MemoryEntry {
     pub version: u64,
     /// Time of the last change, nanoseconds since 1970.
     pub changed_ns: u64,
+    /// The credentials in the value, with their names. Only agents get them.
+    pub hidden: Vec<(String, String)>,
 }
 
 impl From<MemoryEntry> for MemoryEntryView {
     fn from(entry: MemoryEntry) -> Self {
         Self {
             key: entry.key,
-            value: entry.value,
+            value: shown_with(entry.value, &entry.hidden),
             version: entry.version,
             changed: rfc3339(entry.changed_ns),
             excerpt: None,
@@ -126,6 +139,12 @@ impl MemoryEntry {
             value: row.get(1)?,
             version: row.get(2)?,
             changed_ns: row.get(3)?,
+            hidden: match row.get_ref("hidden")?.as_str_or_null()? {
+                Some(json) => {
+                    serde_json::from_str(json).map_err(|error| FromSqlError::Other(error.into()))?
+                }
+                None => Vec::new(),
+            },
         })
     }
 }
@@ -174,7 +193,8 @@ impl Entries {
         create_private(file);
         let mut database = Connection::open(file)?;
         let version: i64 = database.pragma_query_value(None, "user_version", |row| row.get(0))?;
-        if version != VERSION {
+        let is_known = (VERSION - 1..=VERSION).contains(&version);
+        if !is_known {
             drop(database);
             remove(file);
             create_private(file);
@@ -187,8 +207,9 @@ impl Entries {
         // Erased content must not stay in the file.
         database.pragma_update(None, "secure_delete", true)?;
         if version != VERSION {
+            let change = if is_known { UPGRADE } else { TABLES };
             database.execute_batch(&format!(
-                "BEGIN; {TABLES} PRAGMA user_version = {VERSION}; COMMIT;"
+                "BEGIN; {change} PRAGMA user_version = {VERSION}; COMMIT;"
             ))?;
         }
         Ok(Self { database })
@@ -197,6 +218,8 @@ impl Entries {
     /// Applies the records that came after the last applied one. If the ledger does not have that one, all entries
     /// are derived again: a crash may have lost the end of the ledger, or the ledger was restored from a copy.
     fn follow(mut self, ledger: &impl Records) -> Result<Self, MemoryError> {
+        // A command that only shows entries can do with stand-ins, but a file would give them to agents later.
+        let needs_keys = self.database.path().is_some_and(|file| !file.is_empty());
         let positions = ledger.positions(&RecordQuery::Memory)?;
         let from = self.applied(ledger, &positions)?;
         if from == 0 {
@@ -212,13 +235,12 @@ impl Entries {
             let transaction = self.database.transaction()?;
             let mut applied = Ok(());
             ledger.each_at(positions, |entry| {
-                if applied.is_ok() {
-                    applied = apply(
-                        &transaction,
-                        entry.leaf,
-                        &entry.envelope,
-                        entry.body.as_deref(),
-                    );
+                if needs_keys && entry.is_locked() {
+                    applied = Err(MemoryError::Locked);
+                } else if applied.is_ok() {
+                    let body = (entry.body.as_deref(), entry.hidden.as_deref());
+                    applied =
+                        apply(&transaction, entry.leaf, &entry.envelope, body).map_err(Into::into);
                 }
             })?;
             applied?;
@@ -252,12 +274,18 @@ impl Entries {
     }
 
     /// Applies new records.
-    pub(crate) fn apply(&mut self, records: &[Record]) -> Result<(), MemoryError> {
+    pub(crate) fn apply(&mut self, records: &[Record], keys: &Keyring) -> Result<(), MemoryError> {
         let transaction = self.database.transaction()?;
         for record in records {
             let body = record.body.as_ref().map(|(_, body)| &body[..]);
             if let Some(envelope) = record.decoded() {
-                apply(&transaction, record.leaf(), envelope, body)?;
+                let hidden = body.and_then(|body| keys.hidden(body));
+                apply(
+                    &transaction,
+                    record.leaf(),
+                    envelope,
+                    (body, hidden.as_ref()),
+                )?;
             }
         }
         transaction.commit()?;
@@ -286,7 +314,7 @@ impl Entries {
     /// # Errors
     /// The database failed.
     pub fn get(&self, key: &str) -> Result<Option<MemoryEntry>, MemoryError> {
-        let sql = "SELECT key, value, version, changed_ns FROM entries WHERE key = ? AND value IS NOT NULL";
+        let sql = "SELECT key, value, version, changed_ns, hidden FROM entries WHERE key = ? AND value IS NOT NULL";
         let mut statement = self.database.prepare_cached(sql)?;
         Ok(statement.query_row([key], MemoryEntry::of).optional()?)
     }
@@ -303,7 +331,7 @@ impl Entries {
         limit: usize,
         bytes: usize,
     ) -> Result<Vec<MemoryEntry>, MemoryError> {
-        let sql = "SELECT key, value, version, changed_ns FROM entries
+        let sql = "SELECT key, value, version, changed_ns, hidden FROM entries
             WHERE key >= ?1 AND key < ?2 AND key > ?3 AND value IS NOT NULL ORDER BY key";
         let mut statement = self.database.prepare_cached(sql)?;
         let mut rows = statement.query(params![prefix, end_of(prefix), after])?;
@@ -337,8 +365,18 @@ fn apply(
     database: &Connection,
     leaf: Digest,
     envelope: &Envelope,
-    body: Option<&[u8]>,
+    (body, hidden): (Option<&[u8]>, Option<&Hidden>),
 ) -> rusqlite::Result<()> {
+    let restored = body
+        .zip(hidden)
+        .map(|(body, hidden)| hidden.restored(body, |_, _| true));
+    let body = restored.as_deref().or(body);
+    let hidden = hidden.map(|hidden| {
+        let values = hidden
+            .values()
+            .map(|(place, value)| (&place.name, String::from_utf8_lossy(value)));
+        serde_json::json!(Vec::from_iter(values)).to_string()
+    });
     let user = envelope.user.map(|user| user.0);
     match envelope.kind() {
         RecordKind::Memory => {
@@ -349,10 +387,10 @@ fn apply(
             }) = body.and_then(MemoryBody::decode)
             {
                 let mut statement = database.prepare_cached(
-                    "INSERT INTO entries(key, value, version, changed_ns, user) VALUES (?1, ?2, ?3, ?4, ?5)
-                     ON CONFLICT(key) DO UPDATE SET value = ?2, version = ?3, changed_ns = ?4",
+                    "INSERT INTO entries(key, value, version, changed_ns, user, hidden) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
+                     ON CONFLICT(key) DO UPDATE SET value = ?2, version = ?3, changed_ns = ?4, hidden = ?6",
                 )?;
-                statement.execute(params![key, value, version, envelope.time_ns, user])?;
+                statement.execute(params![key, value, version, envelope.time_ns, user, hidden])?;
             }
         }
         RecordKind::User => {

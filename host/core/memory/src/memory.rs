@@ -214,6 +214,7 @@ impl Memory {
                 entries,
                 current,
                 schedules: &self.schedules,
+                ledger: &*self.ledger,
             }),
             Err(error) => {
                 *current = Some(entries);
@@ -270,6 +271,7 @@ pub struct PreparedChanges<'a> {
     /// The place of the entries. It is empty and locked until this value is dropped.
     current: MutexGuard<'a, Option<Entries>>,
     schedules: &'a AtomicU64,
+    ledger: &'a dyn Ledger,
 }
 
 impl PreparedChanges<'_> {
@@ -287,7 +289,7 @@ impl PreparedChanges<'_> {
 
     /// Makes the changes in these records visible. They must have their places in the ledger.
     pub fn apply(mut self, records: &[Record]) {
-        match self.entries.apply(records) {
+        match self.entries.apply(records, &self.ledger.keyring()) {
             Ok(()) => *self.current = Some(self.entries),
             Err(error) => tracing::warn!("{error}"),
         }

@@ -61,7 +61,7 @@ impl Entries {
         scope: &Scope,
         mut visit: impl FnMut(PassageId, &str) -> ControlFlow<()>,
     ) -> Result<(), MemoryError> {
-        let sql = "SELECT key, value, version, changed_ns, (SELECT count(*) FROM vectors WHERE entry = id AND model = ?3)
+        let sql = "SELECT key, value, version, changed_ns, (SELECT count(*) FROM vectors WHERE entry = id AND model = ?3), hidden
             FROM entries WHERE key >= ?1 AND key < ?2 AND value IS NOT NULL
             AND NOT EXISTS (SELECT 1 FROM vectors WHERE entry = id AND model = ?3 AND is_last = 1) ORDER BY key";
         let mut statement = self.database.prepare_cached(sql)?;

@@ -81,7 +81,7 @@ impl Answer {
             .events
             .iter()
             .filter(|entry| record.answers.contains(&entry.leaf))
-            .filter_map(|entry| Event::from_record(&entry.envelope, entry.body.as_deref()?))
+            .filter_map(Event::delivered)
             .filter_map(|event| RawValue::from_string(cloud_events::write(&event)).ok())
             .collect();
         let end = query::end(receipt.flow, record, [0, 0]);

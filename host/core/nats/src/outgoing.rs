@@ -5,7 +5,7 @@ use crate::cloud_events;
 use manes_cluster::{OutgoingEvents, OutgoingMessage, Publisher, ServerError, SharedLedger};
 use manes_engine::content::event::{Event, KEPT};
 use manes_format::record::{Envelope, RecordKind};
-use manes_ledger::{Ledger, RecordQuery};
+use manes_ledger::{Entry, Ledger, RecordQuery};
 use manes_runtime::host::{Host, Submission};
 use manes_runtime::manifest::{NatsFormat, NatsOutput, PassedHeader};
 use percent_encoding::percent_encode_byte;
@@ -82,7 +82,9 @@ async fn send_batch(
 
 fn event_at(ledger: &dyn Ledger, record: u64) -> Result<Option<Event>, ServerError> {
     let entry = ledger.read(record, 1).map_err(ServerError::new)?.pop();
-    Ok(entry.and_then(|entry| Event::from_record(&entry.envelope, entry.body.as_ref()?)))
+    let unlocked = entry.iter().try_for_each(Entry::check_unlocked);
+    unlocked.map_err(ServerError::new)?;
+    Ok(entry.as_ref().and_then(Event::delivered))
 }
 
 /// Publishes every event on `manes.NAME.out`, beginning with the first unpublished one.

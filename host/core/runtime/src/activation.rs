@@ -18,6 +18,7 @@ pub(crate) mod outages;
 pub(crate) mod prior_attempts;
 pub(crate) mod recorded_spending;
 pub(crate) mod replaced;
+pub(crate) mod sealing;
 pub(crate) mod task_calls;
 pub(crate) mod undoing;
 pub mod unfinished;
@@ -34,6 +35,7 @@ use manes_engine::attempt::{self, AttemptResult};
 use manes_engine::content::event::{Event, HISTORY};
 use manes_engine::content::pictures::{Picture, references};
 use manes_engine::content::shares::Undivided;
+use manes_engine::credentials::Credentials;
 use manes_engine::deploy::Deployment;
 use manes_engine::journal::{
     AttemptContext, ForkedCalls, Journal, MemoryChanges, RecordedPrefix, SharedState,
@@ -47,7 +49,7 @@ use manes_engine::scheduling::threads::AgentThreads;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
 use manes_format::record::{EndStatus, RecordKind};
-use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery, RecordSink};
+use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery, RecordSink, SealingKey};
 use manes_memory::Memory;
 use manes_system::System;
 use open_activations::OpenActivation;
@@ -69,6 +71,7 @@ pub struct HostContext {
     /// The memory of the agents.
     pub memory: Arc<Memory>,
     pub active_grants: ActiveGrants,
+    pub sealing: sealing::Sealing,
     pub service: Arc<std::sync::OnceLock<Arc<dyn crate::service::Service>>>,
 }
 
@@ -97,6 +100,8 @@ pub struct AttemptTask {
     pub event: Entry,
     /// The messages about the failed turns of its thread.
     pub unfinished: Option<String>,
+    /// The credentials that these messages may contain, with their names.
+    pub in_unfinished: Vec<(String, String)>,
     /// The attachments to which its requests to models can refer.
     pub files: Vec<Picture>,
     pub activation: ActivationId,
@@ -122,6 +127,8 @@ pub struct AttemptTask {
     pub is_restored: bool,
     /// True if the attempt continues after a host has dropped its instance.
     pub was_dropped: bool,
+    /// The key that seals the credentials in its records.
+    pub key: Option<SealingKey>,
 }
 
 /// The state in which [`execute`] leaves an attempt.
@@ -146,7 +153,8 @@ impl AttemptTask {
     ///
     /// # Errors
     /// The ledger cannot be read.
-    pub fn read(ledger: &dyn Ledger, order: &AttemptOrder) -> Result<Self, LedgerError> {
+    pub fn read(context: &HostContext, order: &AttemptOrder) -> Result<Self, LedgerError> {
+        let ledger = &*context.ledger;
         let AttemptOrder {
             deployment, work, ..
         } = order;
@@ -200,22 +208,26 @@ impl AttemptTask {
         };
         let fork = ForkRecords::read(ledger, &event)?;
         // All attempts get the same messages, because a later one has to follow the records of the first.
+        let met = Credentials::default();
+        let in_start = |start: &Entry| {
+            met.learn_from([start]);
+            unfinished::in_start(start)
+        };
         let unfinished = match (work.first_start, &fork) {
-            (Some(start), _) => ledger
-                .read(start, 1)?
-                .first()
-                .and_then(unfinished::in_start),
-            (None, Some(fork)) => fork.attempt.first().and_then(unfinished::in_start),
+            (Some(start), _) => ledger.read(start, 1)?.first().and_then(in_start),
+            (None, Some(fork)) => fork.attempt.first().and_then(in_start),
             (None, None) => unfinished::describe(
                 ledger,
                 (deployment, work.id),
                 &order.failed_turns,
                 turn.as_ref(),
+                &met,
             )?,
         };
         Ok(Self {
             fork,
             unfinished,
+            in_unfinished: met.values(),
             files: files.transpose()?.unwrap_or_default(),
             event,
             activation: work.id,
@@ -229,7 +241,33 @@ impl AttemptTask {
             may_have_started: order.may_have_started,
             was_dropped: order.was_dropped,
             is_restored: order.is_restored,
+            key: context.sealing.key(),
         })
+    }
+
+    /// Puts the credentials back into its records, and returns them.
+    ///
+    /// # Errors
+    /// This host lacks a key. The agent must never take a stand-in for the real value.
+    pub(crate) fn open(&mut self) -> Result<Credentials, ActivationError> {
+        let credentials = Credentials::new(self.key);
+        credentials.learn_values(&self.in_unfinished);
+        let begun = self
+            .begun
+            .iter_mut()
+            .flat_map(|begun| once_and(&mut begun.start, &mut begun.calls));
+        let copied = self
+            .fork
+            .iter_mut()
+            .flat_map(|fork| once_and(&mut fork.fork, &mut fork.attempt));
+        let own = once_and(&mut self.event, &mut self.earlier).chain(&mut self.root);
+        for record in own.chain(begun).chain(copied) {
+            let unlocked = record.check_unlocked();
+            unlocked.map_err(|error| ActivationError::Attempt(error.to_string()))?;
+            credentials.learn_from([&*record]);
+            record.open();
+        }
+        Ok(credentials)
     }
 
     pub(crate) fn read_event(&self) -> Result<Event, ActivationError> {
@@ -307,6 +345,13 @@ impl AttemptTask {
     }
 }
 
+fn once_and<'a>(
+    first: &'a mut Entry,
+    more: &'a mut [Entry],
+) -> impl Iterator<Item = &'a mut Entry> {
+    std::iter::once(first).chain(more)
+}
+
 /// Why an attempt has no end in the ledger.
 #[derive(Debug)]
 pub enum ActivationError {
@@ -357,11 +402,12 @@ pub async fn execute(
     system: &System,
     records: Arc<dyn RecordSink>,
     deployment: &Deployment,
-    task: AttemptTask,
+    mut task: AttemptTask,
     memory: Option<&Memory>,
     cancelled: oneshot::Receiver<()>,
 ) -> Result<Executed, ActivationError> {
     let _running = RunningAttempt::new();
+    let credentials = task.open()?;
     let event = task.read_event()?;
     let earlier = PriorWrites::of(&task.earlier);
     let prior = prior_attempts::calls(&task.earlier, (&task.activation, task.attempt), deployment);
@@ -383,6 +429,7 @@ pub async fn execute(
     let subject = AttemptContext {
         root,
         kept,
+        credentials,
         ..task.subject(deployment, &event)
     };
     subject.kept.pictures.extend(task.files);

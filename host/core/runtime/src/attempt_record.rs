@@ -77,17 +77,17 @@ pub struct OpenQuestion {
 }
 
 impl AttemptRecord {
-    /// Adds the bodies that [`crate::query::gather_without_bodies`] has left out.
-    ///
-    /// # Errors
-    /// The ledger cannot be read.
-    pub fn read_bodies(&mut self, records: &impl Records) -> Result<(), LedgerError> {
+    /// The records that belong to the attempt, and its events.
+    pub(crate) fn records_mut(&mut self) -> impl Iterator<Item = &mut Entry> {
         let question = self
             .question
             .iter_mut()
             .flat_map(|question| std::iter::once(&mut question.asked).chain(&mut question.answers));
-        let mut entries: BTreeMap<u64, Vec<&mut Entry>> = BTreeMap::new();
-        for entry in std::iter::once(&mut self.start)
+        let decided = self
+            .decided
+            .iter_mut()
+            .flat_map(|(asked, answer)| [asked, answer]);
+        std::iter::once(&mut self.start)
             .chain(&mut self.calls)
             .chain(&mut self.end)
             .chain(&mut self.emitted)
@@ -96,7 +96,16 @@ impl AttemptRecord {
             .chain(&mut self.root)
             .chain(&mut self.memory)
             .chain(question)
-        {
+            .chain(decided)
+    }
+
+    /// Adds the bodies that [`crate::query::gather_without_bodies`] has left out.
+    ///
+    /// # Errors
+    /// The ledger cannot be read.
+    pub fn read_bodies(&mut self, records: &impl Records) -> Result<(), LedgerError> {
+        let mut entries: BTreeMap<u64, Vec<&mut Entry>> = BTreeMap::new();
+        for entry in self.records_mut() {
             entries.entry(entry.index).or_default().push(entry);
         }
         let positions: Vec<u64> = entries.keys().copied().collect();

@@ -11,7 +11,7 @@ use manes_format::receipt::{
 };
 use manes_format::record::{Envelope, RecordKind, Salt};
 use manes_ledger::records::Records;
-use manes_ledger::{Entry, LedgerError, LedgerReader, RecordQuery};
+use manes_ledger::{Entry, Keyring, LedgerError, LedgerReader, RecordQuery};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use thiserror::Error;
@@ -164,14 +164,21 @@ pub struct ExportedFlow {
 
 impl From<ProvenFlow> for ExportedFlow {
     fn from(flow: ProvenFlow) -> Self {
-        let entry = |proven: Proven| Entry {
-            index: proven.index,
-            envelope: Arc::new(proven.envelope),
-            leaf: proven.leaf,
-            body: match proven.body {
-                ProvenBody::Verified(bytes) => Some(bytes.into()),
+        let entry = |proven: Proven| {
+            let body = match proven.body {
+                ProvenBody::Verified(bytes) => Some(Bytes::from(bytes)),
                 ProvenBody::None | ProvenBody::Withheld => None,
-            },
+            };
+            Entry {
+                index: proven.index,
+                envelope: Arc::new(proven.envelope),
+                leaf: proven.leaf,
+                hidden: body
+                    .as_ref()
+                    .and_then(|body| Keyring::default().hidden(body))
+                    .map(Arc::new),
+                body,
+            }
         };
         let components = flow.components.into_iter();
         Self {

@@ -66,6 +66,7 @@ impl LedgerBuilder {
             envelope: envelope.into(),
             leaf: record.leaf(),
             body: body.map(Bytes::from),
+            hidden: None,
         };
         self.entries.push(entry.clone());
         entry

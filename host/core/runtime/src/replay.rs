@@ -13,6 +13,7 @@ mod decisions;
 mod flow;
 mod plan;
 mod readings;
+mod stand_ins;
 mod verdict;
 
 pub use manes_api::{FuelComparison, NativeReplay, ReplayReport};
@@ -46,6 +47,7 @@ use manes_ledger::records::Records;
 use manes_policy::cursor::{Divergence, ReplayCursor};
 use manes_system::System;
 use plan::{Mode, Plan};
+use stand_ins::Opened;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -78,6 +80,14 @@ pub enum ReplayError {
     /// The component cannot be used by this host.
     #[error(transparent)]
     Load(#[from] LoadError),
+    /// The run has left the record where it has only had stand-ins for credentials.
+    #[error(
+        "the replay stops {place}, because it has only stand-ins for sealed credentials ({lacking}); replay the flow on a host of its ledger"
+    )]
+    Sealed { place: String, lacking: String },
+    /// The credentials in the report cannot be hidden.
+    #[error("its report cannot be shown without a credential: {0}")]
+    Unshown(String),
     /// The attempt has not ended.
     #[error("this attempt has not ended yet")]
     Open,
@@ -244,9 +254,13 @@ impl Replayer {
         records: &impl Records,
         recorded: &AttemptRecord,
     ) -> Result<(ReplayReport, Vec<ObservedCall>), ReplayError> {
-        let (plan, cursor) = self.prepare(records, recorded)?;
+        let opened = Box::new(Opened::new(recorded));
+        let (mut plan, cursor) = self.prepare(records, &opened.recorded)?;
+        plan.subject.credentials = opened.credentials.clone();
+        plan.has_stand_ins = opened.has_stand_ins();
         let run = self.run(&plan, cursor).await;
-        verdict::judge(recorded, &plan, run)
+        let (report, calls) = verdict::judge(&opened.recorded, &plan, run)?;
+        Ok((opened.report(report)?, calls))
     }
 
     /// Decides what runs, and reads the calls that answer it.
@@ -296,6 +310,7 @@ impl Replayer {
             expected,
             recorded_fuel: end.envelope.fuel.unwrap_or_default(),
             is_same_engine,
+            has_stand_ins: false,
             // A project may have raised its fuel, which a replay counts by itself.
             is_imposed: is_imposed(recorded, expected)
                 && !(mode == Mode::Current && expected == EndStatus::OutOfFuel),

@@ -29,8 +29,10 @@ pub struct Turn {
     pub has_files: bool,
 }
 
+/// A reader without the key gets stand-ins for the credentials.
 pub(crate) fn event_in(entry: &Entry) -> Option<Event> {
-    Event::from_record(&entry.envelope, entry.body.as_deref()?)
+    let body = entry.clear_body().or_else(|| entry.body.clone())?;
+    Event::from_record(&entry.envelope, &body)
 }
 
 /// A result as a text for people.

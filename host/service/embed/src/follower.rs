@@ -145,9 +145,7 @@ impl Follower {
                 let entry = self.read(move |ledger| ledger.read(record, 1)).await?.pop();
                 self.found.pop_front();
                 self.returned = after;
-                let event = entry.and_then(|entry| {
-                    recorded::Event::from_record(&entry.envelope, entry.body.as_deref()?)
-                });
+                let event = entry.as_ref().and_then(recorded::Event::delivered);
                 let event = event.ok_or_else(|| {
                     Error::erased(format!("the event of record {record} was erased"))
                 })?;

@@ -226,8 +226,7 @@ fn outcome(ledger: &Arc<dyn Ledger>, manifest: &Manifest, flow: FlowId) -> anyho
         .events
         .iter()
         .filter(|event| record.answers.contains(&event.leaf));
-    let results = results
-        .filter_map(|entry| recorded::Event::from_record(&entry.envelope, entry.body.as_deref()?));
+    let results = results.filter_map(recorded::Event::delivered);
     let results = results.map(Event::of).collect();
     let is_cancelled = record.attempts.iter().any(|attempt| {
         // An agent can cancel its own tasks, while the flow goes on.

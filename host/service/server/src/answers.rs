@@ -83,7 +83,7 @@ pub(crate) fn has_text_of(manifest: &Manifest, named: &[String], agent: &str) ->
     }
 }
 
-/// Narrows the results of a flow to its answer. If the records show several possible answers, none stays, and the reason is returned.
+/// Narrows the results of a flow to its answer. If the records show no clear answer, none stays, and the reason is returned.
 pub(crate) fn choose(
     manifest: &Manifest,
     named: &[String],
@@ -97,7 +97,11 @@ pub(crate) fn choose(
                 author(event).is_some_and(is_named)
                     && (flow.answers.contains(&event.leaf) || is_done(event))
             });
-            Ok(answers.map(|event| event.leaf).collect())
+            let answers = HashSet::from_iter(answers.map(|event| event.leaf));
+            match answers.is_empty() && !flow.answers.is_empty() {
+                true => Err("only agents that `answered_by` in [chat] does not name have answered; add the one that should answer".to_owned()),
+                false => Ok(answers),
+            }
         }
     };
     let (answers, doubt) = match chosen {

@@ -11,7 +11,9 @@ use manes_format::record::RecordKind;
 use manes_ledger::{Ledger, LedgerError, RecordQuery};
 use manes_memory::NOTIFIED;
 use manes_runtime::host::{Host, HostError};
-use manes_runtime::manifest::{Manifest, SignatureScheme};
+use manes_runtime::manifest::{
+    Manifest, SecretReference, SignatureScheme, VariableValue, is_plain_http,
+};
 use manes_runtime::query;
 use reqwest::Url;
 use serde_json::{Value, json};
@@ -46,6 +48,14 @@ impl Receiver {
             let section = manifest.notify.get(group).ok_or("the section is missing")?;
             let url = Url::parse(manifest.variable(&section.url, &mut Vec::new())?.reveal()).ok();
             let url = url.filter(|url| matches!(url.scheme(), "http" | "https"));
+            if let VariableValue::Secret(SecretReference(name)) = &section.url
+                && url.as_ref().is_some_and(|url| is_plain_http(url.as_str()))
+                && !manifest.secret.get(name).is_some_and(|own| own.plain_http)
+            {
+                return Err(format!(
+                    "the secret address would go over plain HTTP; use https://, or add plain_http = true to [secret.{name}] if nobody else can read this network"
+                ));
+            }
             let secret = section
                 .key
                 .as_ref()

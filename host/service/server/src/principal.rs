@@ -17,6 +17,8 @@ use manes_ledger::{Entry, RecordQuery};
 use manes_runtime::host::Token;
 use manes_runtime::ids;
 use manes_runtime::manifest::Manifest;
+use manes_runtime::query::FlowRecord;
+use manes_runtime::turns::Turn;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -334,7 +336,8 @@ impl Principal {
             && self.has_started(&letter.source, letter.user.as_deref())
     }
 
-    fn has_submitted(&self, root: &Entry) -> bool {
+    /// Only this client gets the credentials in the answers of the flow. Other readers see stand-ins.
+    pub(crate) fn has_submitted(&self, root: &Entry) -> bool {
         let event = root
             .body
             .as_deref()
@@ -344,6 +347,23 @@ impl Principal {
             root.envelope.principal.as_deref().unwrap_or_default(),
             user.as_deref(),
         )
+    }
+
+    /// Drops the credentials of a flow that another client has started. Returns true if they stay.
+    pub(crate) fn keep_own_credentials(&self, flow: &mut FlowRecord) -> bool {
+        let is_own = (flow.events.first()).is_some_and(|root| self.has_submitted(root));
+        if !is_own {
+            flow.keep_stand_ins();
+        }
+        is_own
+    }
+
+    /// The turn that begins with this record, as this client may see it.
+    pub(crate) fn seen_turn(&self, mut root: Entry) -> Option<Turn> {
+        if root.hidden.is_some() && !self.has_submitted(&root) {
+            root.keep_stand_ins();
+        }
+        Turn::of(&root)
     }
 
     /// Finds a flow and its root event. For this client, the flows that it may not see do not exist.

@@ -210,8 +210,7 @@ fn recorded(
         if age(entry.envelope.time_ns, now_ns) > REMEMBERED {
             break;
         }
-        let body = entry.body.as_deref();
-        if let Some(event) = body.and_then(|body| Event::from_record(&entry.envelope, body)) {
+        if let Some(event) = Event::delivered(&entry) {
             let receipt = SubmissionReceipt {
                 key: event.key,
                 flow: event.flow,

@@ -2,7 +2,7 @@
 
 use crate::sources::targets;
 use anyhow::{Result, bail};
-use manes_engine::deploy::revealed;
+use manes_engine::deploy::{VARIABLE_SETTINGS, revealed};
 use manes_manifest::Manifest;
 
 /// Refuses such a grant, because the code would take a file or a variable for missing, and go on with its default.
@@ -27,7 +27,10 @@ pub fn check(manifest: &Manifest) -> Result<()> {
         }
         // The names in `reveal` are settings too.
         let real = manifest.settings_of(name).map(revealed).unwrap_or_default();
-        let has_variables = grants.env.iter().any(|name| !real.contains_key(name));
+        // The variable of a granted secret has become a setting with its placeholder.
+        let mut settings = manifest.settings_of(name).into_iter().flatten();
+        let has_variables = grants.env.iter().any(|name| !real.contains_key(name))
+            || settings.any(|(key, _)| key.starts_with(VARIABLE_SETTINGS));
         // The host hands the variables to an existing program itself.
         if has_variables && target.function.is_none() {
             bail!(
@@ -48,6 +51,11 @@ mod tests {
         let files = "directories = [{ host = '.', guest = '/data', access = 'read' }]";
         for (source, grant, refused) in [
             ("a.go", "env = ['LIMIT']", Some("`env` of a")),
+            (
+                "a.go",
+                "env = ['T']\nsecrets = ['t']\n[secret.t]\nenv = 'T'\nto = ['https://a.test/']",
+                Some("`env` of a"),
+            ),
             ("a.c", files, Some("`directories` of a")),
             ("a.ts", files, Some("`directories` of a")),
             ("a.js", "function = 'answer'\nenv = ['LIMIT']", None),

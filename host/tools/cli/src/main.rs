@@ -8,6 +8,7 @@ mod build;
 mod client;
 mod cluster;
 mod commands;
+mod concealing;
 mod context;
 mod coverage;
 mod daily_verification;
@@ -28,6 +29,7 @@ mod service;
 mod watch;
 
 use args::{Cli, CliCommand};
+use concealing::Concealing;
 use exit::CommandExit;
 use output::print_note;
 use std::process::ExitCode;
@@ -168,10 +170,10 @@ fn log(verbose: u8, command: &CliCommand) -> Option<WorkerGuard> {
         .with_env_filter(filter)
         .with_ansi(render::has_colours(&std::io::stderr()));
     if !host {
-        log.with_writer(std::io::stderr).init();
+        log.with_writer(|| Concealing(std::io::stderr())).init();
         return None;
     }
     let (writer, guard) = tracing_appender::non_blocking(std::io::stderr());
-    log.with_writer(writer).init();
+    log.with_writer(move || Concealing(writer.clone())).init();
     Some(guard)
 }

@@ -95,7 +95,7 @@ def _package(target: str) -> str:
 
 
 def _import_all(targets: list[str], drawing: list[str]) -> tuple[dict[str, Any], dict[str, int], dict[str, str]]:
-    """Returns the failures, the bytes that each import has added to the heap, and the packages that fill ``drawing``."""
+    """Returns the failures, the bytes that each import adds to the heap, and the packages that fill ``drawing``."""
     from manes._program.rehearsal.answers import heap_end
 
     failed, sizes, seeded, end = {}, {}, {}, heap_end()

@@ -93,7 +93,7 @@ fn bodies_that_were_removed_are_missed_and_the_chain_still_holds() {
         "{}",
         ran.stdout
     );
-    let message = format!("{removed} bodies are missing, of records 2 (deployment), ");
+    let message = format!("{removed} bodies are missing, of records 1 (key), 2 (deployment), ");
     assert!(ran.stderr.contains(&message), "{}", ran.stderr);
     let folder = desk.ledger();
     let theirs = Cmd::program(binary("manes-verify"))
@@ -117,10 +117,7 @@ fn bodies_that_were_removed_are_missed_and_the_chain_still_holds() {
             (&report["bodies_missing"], &report["head"]),
             (&json!(removed), &before["head"])
         );
-        assert_eq!(
-            report["missing"][0],
-            json!({ "record": 2, "kind": "deployment" })
-        );
+        assert_eq!(report["missing"][0], json!({ "record": 1, "kind": "key" }));
     }
     Cmd::reading(&desk)
         .args(["backup", "copy"])

@@ -280,6 +280,7 @@ fn a_turn_that_outlives_its_rollback_stays_visible() {
             ..Envelope::new(RecordKind::Memory, 0)
         };
         Entry {
+            hidden: None,
             index,
             envelope: envelope.into(),
             leaf: Digest::default(),

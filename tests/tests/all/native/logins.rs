@@ -1,6 +1,6 @@
 //! The record alone yields no credential of a program's own OAuth login.
 
-use super::{Project, assert_has, results};
+use super::{Project, results};
 use crate::models::mock::{Mock, Reply};
 use serde_json::json;
 use std::fs;
@@ -53,7 +53,6 @@ fn a_refreshed_token_works_after_an_approval_and_is_not_recorded(source: &'stati
     project.send("run", json!(project.url(""))).exits(6);
     let ran = project.answer("yes").ok();
     assert_eq!(results(&ran), "paid");
-    assert!(!ran.stderr.contains("ledger records"), "{}", ran.stderr);
     let [refresh, payment] = &project.server.requests()[..] else {
         panic!("not two requests")
     };
@@ -65,16 +64,4 @@ fn a_refreshed_token_works_after_an_approval_and_is_not_recorded(source: &'stati
     assert!(!project.has_stored("canary"));
     project.replays("");
     project.replays("--program");
-
-    project.write("login/form", "grant_type=password&password=short");
-    let ran = project.send("run", json!(project.url(""))).exits(6);
-    assert_has(ran.stderr, "the ledger records credentials of the login");
-
-    let code = "a-code-in-the-event";
-    project.write(
-        "login/form",
-        &format!("grant_type=device&device_code={code}"),
-    );
-    let ran = project.send("run", json!(project.url(&format!("{code}/"))));
-    assert_has(ran.exits(6).stderr, "the ledger yields the tokens");
 }

@@ -214,9 +214,9 @@ async fn only_events_without_a_user_reach_the_store_of_an_agent() -> anyhow::Res
     .await?;
     host.begin().await?;
     let running = RunningHost { host, ledger };
-    for user in [None, Some("ada")] {
+    for (submitter, user) in [("schedule/nightly", None), ("client/tests", Some("ada"))] {
         let submitted = running.host.submit(Submission {
-            submitter: "client/tests".into(),
+            submitter: submitter.into(),
             id: format!("{user:?}"),
             topic: "a".into(),
             content: EventContent {

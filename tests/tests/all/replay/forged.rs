@@ -32,6 +32,7 @@ fn forged(
         envelope: envelope.into(),
         leaf: record.leaf(),
         body: Some(body.into()),
+        hidden: None,
     })
 }
 

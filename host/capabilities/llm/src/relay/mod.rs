@@ -369,7 +369,8 @@ impl Relayed {
         }
         set(body, "/store", false.into());
         // The guest sends the reasoning of this answer back, and the provider could not look it up.
-        if self.format == GuestFormat::Responses && prompt.dialect.seals_reasoning {
+        let may_reason = prompt.dialect.takes_hints && !prompt.tools.is_empty();
+        if self.format == GuestFormat::Responses && (prompt.dialect.seals_reasoning || may_reason) {
             let sealed = json!("reasoning.encrypted_content");
             let mut included = items(at(body, "/include")).to_vec();
             if !included.contains(&sealed) {

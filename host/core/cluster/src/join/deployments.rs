@@ -63,6 +63,7 @@ impl SnapshotDeployments {
                     .into(),
                 leaf: stored.leaf,
                 body: stored.body.map(Bytes::from),
+                hidden: None,
             })
         };
         Ok(Self {

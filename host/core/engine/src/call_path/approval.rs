@@ -192,7 +192,9 @@ impl CallPath {
             by,
             reason,
             arguments,
+            restored,
         } = answer;
+        let arguments = restored.or(arguments);
         let facts = &classification.facts;
         let because = |reason: &str| match reason {
             "" => String::new(),

@@ -397,7 +397,7 @@ impl CallPath {
         // capability's own section.
         let section = (self.scope != CallScope::Agent).then(|| self.section());
         let message = denial_message_in(section.as_deref(), &function.id, decision);
-        tracing::debug!(agent = self.journal.subject().agent, function = %function.id, "{message}");
+        tracing::debug!(agent = self.journal.subject().agent, function = %function.id, "{}", self.journal.subject().credentials.shown(&message));
         match denied_value(function.signature.result.as_ref(), &message) {
             Some(value) => {
                 self.journal

@@ -146,7 +146,8 @@ impl CallPath {
             return Err(reason.clone());
         }
         let text = reason.to_string();
-        tracing::warn!(agent = self.journal().subject().agent, function = %function.id, "{text}");
+        let attempt = self.journal().subject();
+        tracing::warn!(agent = attempt.agent, function = %function.id, "{}", attempt.credentials.shown(&text));
         let value = match &refusal {
             Refusal::Answer(_) => budget_value(function.signature.result.as_ref(), &text),
             Refusal::Deny(_) | Refusal::DenyWithAdvice(..) => {

@@ -1,11 +1,14 @@
 //! Events, in the form that agents receive and emit, and in the form that records hold.
 
 use super::turn::{FILES, Follows, GRAPH, TURN, TurnMark, without_modes, without_readings};
+use crate::credentials::Credentials;
 use manes_format::cbor::Item;
 use manes_format::cbor::{CborReader, CborWriter};
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, ThreadId, UserId, hash};
 use manes_format::next_step::NextStep;
-use manes_format::record::{Envelope, Record, RecordKind, Salt};
+use manes_format::record::{Envelope, Record, RecordKind};
+use manes_ledger::Entry;
+use manes_system::System;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -325,8 +328,13 @@ impl Event {
 
     /// Creates the event's record.
     #[must_use]
-    pub fn record(&self, salt: Salt, cause: Option<Digest>) -> Record {
-        Record::new(self.envelope(cause), Some((salt, self.body())), true)
+    pub fn record(
+        &self,
+        system: &System,
+        credentials: &Credentials,
+        cause: Option<Digest>,
+    ) -> Record {
+        credentials.record(system, self.envelope(cause), self.body())
     }
 
     /// The envelope of its record, without the commitment to the body.
@@ -354,6 +362,12 @@ impl Event {
             agent: self.content.extensions.get(RECIPIENT).cloned(),
             ..Envelope::new(RecordKind::Event, self.time_ns)
         }
+    }
+
+    /// The event of a record with its credentials, for an agent or for the recipient of a result.
+    #[must_use]
+    pub fn delivered(record: &Entry) -> Option<Self> {
+        Self::from_record(&record.envelope, &record.clear_body()?)
     }
 
     /// Reads an event from its record. Returns `None` if the record does not have a valid event.

@@ -4,6 +4,7 @@ use super::memory::MemoryChanges;
 use crate::abort::AbortReason;
 use crate::content::event::Audience;
 use crate::content::shares::Undivided;
+use crate::credentials::Credentials;
 use crate::journal::background::Background;
 use crate::journal::scope::CallScope;
 use crate::recorded::kept::Kept;
@@ -125,7 +126,8 @@ pub struct AttemptContext {
     /// The calls that run beside the guests.
     pub background: Background,
     pub heard: super::LastHeard,
-    pub logins: super::logins::Logins,
+    pub credentials: Credentials,
+    pub logins: crate::legacy::logins::Logins,
 }
 
 impl CallScope {

@@ -93,6 +93,7 @@ impl Journal {
         };
         // The journal may have read the call, so edits could refer to the call itself.
         let body = call_body(None, Some(StoredArgs::Whole(&call.args)), &parts);
+        let body = self.sealed(call, body, None);
         self.with(|mode| mode.live().map(|live| live.calls += 1));
         self.push(envelope, body, true).1
     }

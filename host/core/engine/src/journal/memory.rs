@@ -28,6 +28,9 @@ pub struct MemoryChange {
     pub merge: Option<Merge>,
     /// The numbers of the first and the last call that changed the entry.
     pub calls: (u64, u64),
+    /// The credentials in a value that the host copies from an earlier record, with their names.
+    #[serde(skip)]
+    pub hidden: Vec<(String, String)>,
 }
 
 /// A change that is combined with the entry as it is at the end of the attempt. Its record has the result, so older records can be erased.
@@ -228,6 +231,7 @@ impl AttemptContext {
                 expected,
                 merge,
                 calls: (call, call),
+                hidden: Vec::new(),
             },
         ))
     }

@@ -16,7 +16,6 @@ mod buffer;
 mod call;
 mod fork;
 mod heard;
-pub mod logins;
 mod memory;
 mod observer;
 mod pace;
@@ -40,6 +39,7 @@ pub use unconfirmed::{LateOutcome, LateOutcomes};
 
 use crate::abort::AbortReason;
 use crate::content::event::UNFINISHED;
+use crate::credentials;
 use crate::limits::LimitKey;
 use crate::recorded::bodies::{QuestionBody, StoredArgs, call_body};
 use crate::recorded::ends::FILES;
@@ -187,7 +187,10 @@ impl Journal {
             },
             subject.unfinished.clone().map(|turns| {
                 let body = Item::Map(vec![(Item::Text(UNFINISHED.to_owned()), Item::Text(turns))]);
-                (system.salt(), body.to_bytes())
+                let body = subject
+                    .credentials
+                    .seal(&system, body.to_bytes(), None, None);
+                (system.salt(), body)
             }),
             true,
         );
@@ -554,32 +557,60 @@ impl Journal {
         has_args: bool,
         parts: &[(&str, Vec<u8>)],
     ) -> Vec<u8> {
-        let whole = has_args.then_some(StoredArgs::Whole(&call.args));
+        let whole = call_body(
+            key,
+            has_args.then_some(StoredArgs::Whole(&call.args)),
+            parts,
+        );
+        let edits = self.edits(call, has_args, parts);
+        let shorter = edits
+            .as_deref()
+            .map(|edits| (edits, call_body(key, Some(StoredArgs::Edits(edits)), parts)));
+        self.sealed(call, whole, shorter)
+    }
+
+    fn sealed(
+        &self,
+        call: &CallRecord<'_>,
+        whole: Vec<u8>,
+        shorter: Option<(&[u8], Vec<u8>)>,
+    ) -> Vec<u8> {
+        let call = credentials::Call {
+            function: &call.function,
+            principal: call.principal.as_deref(),
+        };
+        self.subject
+            .credentials
+            .seal(&self.system, whole, Some(call), shorter)
+    }
+
+    /// Adds a record to the history. Returns the edits that describe its arguments, if these are shorter.
+    fn edits(
+        &self,
+        call: &CallRecord<'_>,
+        has_args: bool,
+        parts: &[(&str, Vec<u8>)],
+    ) -> Option<Vec<u8>> {
         let started = call.started.map(|mark| mark.id);
         // A capability's large bodies are not stored, so its calls cannot refer to each other.
         if (call.effect == Effect::Local && started.is_none()) || call.parent.is_some() {
-            return call_body(key, whole, parts);
+            return None;
         }
         self.with(|mode| {
-            let Some(history) = mode.history() else {
-                return call_body(key, whole, parts);
-            };
+            let history = mode.history()?;
             if let (Effect::Local, Some(id)) = (call.effect, started) {
                 history.take_started(id);
-                return call_body(key, whole, parts);
+                return None;
             }
-            let counts = has_args && call.started.is_none_or(|mark| !mark.is_again);
-            let edits = counts.then(|| history.edits(&call.function, &call.args));
-            let edits = edits.flatten();
-            let args = edits.as_deref().map(StoredArgs::Edits).or(whole);
-            let body = call_body(key, args, parts);
-            if counts {
+            let mut edits = None;
+            if has_args && call.started.is_none_or(|mark| !mark.is_again) {
+                edits = history.edits(&call.function, &call.args);
                 history.add_args(&call.function, &call.args);
             }
             if let Some((_, outcome)) = parts.iter().find(|(name, _)| *name == "outcome") {
                 history.add_outcome_of(started, outcome);
             }
-            body
+            edits
         })
     }
 
@@ -795,9 +826,10 @@ impl Journal {
             critical: Some(true),
             ..self.envelope(RecordKind::Question, call, self.start())
         };
+        let body = self.sealed(call, question.encode(), None);
         self.park(Record::new(
             envelope,
-            Some((self.system.salt(), question.encode())),
+            Some((self.system.salt(), body)),
             true,
         ))?;
         self.flush().await
@@ -869,7 +901,7 @@ impl Journal {
             drafts: Some(events.len() as u64),
             ..end
         };
-        let end = Record::new(envelope, Some((self.system.salt(), body)), true);
+        let end = subject.credentials.record(&self.system, envelope, body);
         self.with(|mode| {
             if let Some(live) = mode.live().filter(|live| !live.has_ended) {
                 live.has_ended = true;

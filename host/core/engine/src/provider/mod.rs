@@ -26,7 +26,7 @@ pub use builtin::{BuiltinCapability, BuiltinInterfaces};
 pub use command::CommandRun;
 pub use environment::{ComponentConfig, GuestContext, GuestEnvironment, GuestOutput};
 pub use folders::{FolderError, FolderLocation, GrantedFolder, GrantedFolders};
-pub use secrets::{SendableSecret, SendableSecrets, SendableValue, spellings};
+pub use secrets::{SendableSecret, SendableSecrets, SendableValue};
 pub use set::{HostProviders, ProviderSet};
 
 use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
@@ -135,11 +135,6 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
     /// Whether a grant of the capability refers to the event that started the flow.
     fn needs_evidence(&self) -> bool {
         false
-    }
-
-    /// The real values of the secrets that its components can read.
-    fn revealed_values(&self) -> Vec<String> {
-        Vec::new()
     }
 
     /// What a call can cost. The host asks for it before it makes the call.

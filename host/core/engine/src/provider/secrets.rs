@@ -8,11 +8,11 @@ mod body;
 mod query;
 
 pub(crate) use body::WholeBody;
-pub use query::spellings;
 
 use super::per_user::ActingUser;
 use super::renewable::Renewable;
 use super::user_secret::{NoCredential, UserSecret, UserToken};
+use crate::credentials::spellings;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
 use http::header::{ACCEPT_ENCODING, RANGE};
@@ -180,9 +180,7 @@ impl SendableSecrets {
             if is_for_server {
                 // A server may repeat the request, as in a link to the next page.
                 let forms = |used: String| match secret.query.is_some() || secret.field.is_some() {
-                    true => {
-                        Vec::from_iter(spellings(&used).into_iter().chain(body::escaped(&used)))
-                    }
+                    true => Vec::from_iter(spellings(&used)),
                     false => vec![used],
                 };
                 values.extend(used.into_iter().flat_map(forms).map(Bytes::from));

@@ -92,10 +92,6 @@ impl ProviderFactory for ComponentCapability {
         Box::pin(async move { Ok(self.start(guest, agent_call, None).await? as Box<dyn Provider>) })
     }
 
-    fn revealed_values(&self) -> Vec<String> {
-        deploy::revealed_values(&self.config, &self.env, &self.capabilities)
-    }
-
     fn needs_evidence(&self) -> bool {
         let mut used = self.capabilities.values();
         self.grants.need_evidence() || used.any(|capability| capability.needs_evidence())

@@ -74,10 +74,6 @@ impl ProviderFactory for FunctionToolbox {
         (!tool.is_command()).then(|| self.name())
     }
 
-    fn revealed_values(&self) -> Vec<String> {
-        self.capability.revealed_values()
-    }
-
     fn needs_evidence(&self) -> bool {
         self.capability.needs_evidence()
     }

@@ -3,7 +3,8 @@
 use super::dial::{Dialler, writes_by};
 use crate::abort::AbortReason;
 use crate::content::{header, native};
-use crate::journal::logins::{RequestTexts, Seal};
+use crate::credentials::is_login;
+use crate::legacy::logins::{RequestTexts, Seal};
 use crate::limits::HTTP_FIELDS_BYTES_MAX;
 use crate::provider::secrets::{UserTokens, WholeBody};
 use crate::provider::user_secret::NoCredential;
@@ -12,7 +13,7 @@ use crate::provider::{
 };
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use http::header::{CONTENT_LENGTH, HOST};
+use http::header::{ACCEPT_ENCODING, CONTENT_LENGTH, HOST, HeaderValue};
 use http_body_util::{BodyExt as _, Full};
 use manes_format::value::Value;
 use manes_policy::classifier::url_parts;
@@ -181,6 +182,11 @@ impl Requests {
             }
             seal => seal.and_then(Result::ok).flatten(),
         };
+        if is_login(body) {
+            // Nothing could find the tokens in a compressed response.
+            let headers = request.headers_mut();
+            headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
+        }
         let is_safe = writing.is_none();
         let dialler = Dialler::new(&self.0, call.key);
         let fetched = match dialler.fetch(&request) {
@@ -236,7 +242,7 @@ impl Requests {
         }
     }
 
-    /// Replaces `leaving` if the recorded request has stand-ins for credentials. Warns of a login that the record shows.
+    /// Replaces `leaving` if the recorded request has the stand-ins of version 0.6.
     fn with_logins(
         &self,
         recorded: &Value,
@@ -244,24 +250,7 @@ impl Requests {
     ) -> Result<Option<Seal>, String> {
         let logins = &self.0.journal.subject().logins;
         let mut real = recorded.clone();
-        let looked = with_texts(&mut real, |mut texts| {
-            (
-                texts.is_grant(),
-                texts.has_plain_credential(),
-                logins.reveal(texts),
-            )
-        });
-        let Some((is_grant, is_plain, seal)) = looked else {
-            return Ok(None);
-        };
-        let seal = seal?;
-        if is_grant && (is_plain || seal.is_none()) {
-            let (agent, server) = (
-                &self.0.journal.subject().agent,
-                leaving.uri().host().unwrap_or_default(),
-            );
-            tracing::warn!(target: "manes::manifest", "the ledger records credentials of the login of {agent} at {server}; see \"A program's own logins\" in docs/secrets.md");
-        }
+        let seal = with_texts(&mut real, |texts| logins.reveal(texts)).unwrap_or(Ok(None))?;
         if seal.is_some() {
             *leaving = request(&real)?;
         }

@@ -232,13 +232,6 @@ impl ProviderFactory for ToolCapability {
         Box::pin(ready(Ok(instance)))
     }
 
-    fn revealed_values(&self) -> Vec<String> {
-        let servers = self.servers.values();
-        servers
-            .flat_map(|server| server.revealed_values())
-            .collect()
-    }
-
     fn needs_evidence(&self) -> bool {
         self.servers.values().any(|server| server.needs_evidence())
     }

@@ -5,6 +5,7 @@ use manes_format::cbor::Item;
 use manes_format::cbor::{CborError, CborReader, CborWriter};
 use manes_format::ids::{Digest, EventKey};
 use manes_format::record::Envelope;
+use manes_format::sealed::Place;
 use manes_ledger::Entry;
 use manes_policy::grants::Approvers;
 use manes_policy::stack::Frame;
@@ -84,7 +85,23 @@ impl CallBody {
     /// The body of an intent or an outcome. `None` if it is missing or unreadable.
     #[must_use]
     pub fn of(record: &Entry) -> Option<Self> {
-        Self::decode(record.body.as_deref()?).ok()
+        Some(
+            Self::decode(record.body.as_deref()?)
+                .ok()?
+                .with_key_of(record),
+        )
+    }
+
+    /// Takes the real idempotency key, if the record has sealed it. That key is no credential, and links the records of a write.
+    pub(super) fn with_key_of(mut self, record: &Entry) -> Self {
+        let mut values = record.hidden.iter().flat_map(|hidden| hidden.values());
+        let stored = |place: &Place| record.body.as_ref()?.get(place.range.clone());
+        if let Some(key) = &mut self.key
+            && let Some((_, real)) = values.find(|(place, _)| stored(place) == Some(&key.0[..]))
+        {
+            key.0.copy_from_slice(real);
+        }
+        self
     }
 
     /// True if the host refused the call with this body although the grants allow it, for example because of a budget.
@@ -288,6 +305,12 @@ impl MemoryBody {
         Item::Map(parts).to_bytes()
     }
 
+    /// The change in a record, with the credentials in its value.
+    #[must_use]
+    pub fn of(record: &Entry) -> Option<Self> {
+        Self::decode(&record.clear_body()?)
+    }
+
     /// Decodes a body. `None` if it has another form.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
@@ -352,6 +375,8 @@ pub struct AnswerBody {
     pub reason: String,
     /// The arguments that replace those of the agent, as JSON.
     pub arguments: Option<String>,
+    /// These arguments with the credentials for which the people have only seen stand-ins, if there are any.
+    pub restored: Option<String>,
 }
 
 impl AnswerBody {
@@ -363,11 +388,9 @@ impl AnswerBody {
             (text("by"), text(&self.by)),
             (text("reason"), text(&self.reason)),
         ];
-        parts.extend(
-            self.arguments
-                .as_ref()
-                .map(|arguments| (text("arguments"), text(arguments))),
-        );
+        for (name, json) in [("restored", &self.restored), ("arguments", &self.arguments)] {
+            parts.extend(json.as_ref().map(|json| (text(name), text(json))));
+        }
         Item::Map(parts).to_bytes()
     }
 
@@ -380,6 +403,7 @@ impl AnswerBody {
             by: text("by").unwrap_or_default(),
             reason: text("reason").unwrap_or_default(),
             arguments: text("arguments"),
+            restored: text("restored"),
         }
     }
 }

@@ -77,6 +77,7 @@ pub(crate) fn paired<'a>(
             index,
             why: why.to_string(),
         })?;
+        let body = body.with_key_of(entry);
         let malformed = |why: &str| MissingRecord::Malformed {
             index,
             why: why.to_owned(),

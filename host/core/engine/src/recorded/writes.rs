@@ -1,6 +1,6 @@
 //! Lists what an activation has changed outside, for people and for models. It needs no component, so it reads values without their types.
 
-use super::bodies::{AnswerBody, CallBody, QuestionBody};
+use super::bodies::{AnswerBody, CallBody};
 use super::calls::{self, MissingRecord};
 use super::ends::{doubts_error, is_refusal, status_in, was_not_made};
 use super::prior_calls::starts_tasks;
@@ -87,15 +87,13 @@ fn keyed(records: &[Entry]) -> Result<Vec<(Digest, Write)>, MissingRecord> {
                 confirmed.extend(intent.and_then(|intent| CallBody::of(intent)?.key));
             }
             RecordKind::Question => asked.extend(
-                QuestionBody::decode(envelope, entry.body.as_deref())
-                    .map(|question| (Some(entry.leaf), question.key)),
+                CallBody::of(entry).and_then(|question| Some((Some(entry.leaf), question.key?))),
             ),
-            RecordKind::Answer => changed.extend(
-                asked
-                    .get(&envelope.cause)
-                    .copied()
-                    .zip(AnswerBody::decode(entry.body.as_deref()).arguments),
-            ),
+            RecordKind::Answer => {
+                let answer = AnswerBody::decode(entry.body.as_deref());
+                let arguments = answer.restored.or(answer.arguments);
+                changed.extend(asked.get(&envelope.cause).copied().zip(arguments));
+            }
             _ => {}
         }
     }

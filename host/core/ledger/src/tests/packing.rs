@@ -51,6 +51,7 @@ async fn a_growing_history_survives_torn_writes_and_the_erasure_of_its_beginning
     assert!(
         before
             .iter()
+            .filter(|entry| entry.envelope.kind() == RecordKind::Event)
             .filter_map(|entry| entry.body.clone())
             .eq((1..60).map(history))
     );
@@ -63,7 +64,7 @@ async fn a_growing_history_survives_torn_writes_and_the_erasure_of_its_beginning
     ledger.erase(erase).await.unwrap();
     for reader in [reader, place.read().unwrap()] {
         assert_erased(&before, &reader.read(0, before.len()).unwrap(), |entry| {
-            entry.index < 40
+            (2..40).contains(&entry.index)
         });
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::secrecy::{leaves, reference};
 use crate::{Invalid, Manifest, SecretReference, SecretSection};
+use manes_engine::credentials::VALUE_BYTES_MIN;
 use manes_engine::deploy::{NOT_SECRET_SETTING, REVEALED_SETTING, VARIABLE_SETTINGS, revealed};
 use manes_engine::provider::ComponentConfig;
 use serde_json::json;
@@ -145,15 +146,22 @@ impl Manifest {
         let (secrets, mut found) = (revealed(config), Vec::new());
         for name in names {
             let value = match secrets.get(name) {
-                Some(secret) => Some(
-                    self.secret(&SecretReference(secret.clone()))?
-                        .reveal()
-                        .to_owned(),
-                ),
+                Some(secret) => Some(self.revealed(secret)?),
                 None => std::env::var(name).ok(),
             };
             found.extend(value.map(|value| (name.clone(), value)));
         }
         Ok(found)
+    }
+
+    /// The records hide a revealed secret by its value, and a short one would match ordinary text.
+    fn revealed(&self, name: &str) -> Result<String, String> {
+        let value = self.secret(&SecretReference(name.to_owned()))?;
+        match value.reveal() {
+            short if short.len() < VALUE_BYTES_MIN => Err(format!(
+                "the ledger could not hide the secret {name} of `reveal`, because it is so short; give it at least {VALUE_BYTES_MIN} characters"
+            )),
+            value => Ok(value.to_owned()),
+        }
     }
 }

@@ -12,7 +12,7 @@ const KINDS_OF_KEY: &str =
     "ACCESS ADMIN API AUTH ENCRYPTION LICENSE MASTER PRIVATE ROLE SECRET SIGNING SUBSCRIPTION";
 /// Before `TOKEN` or `PASS`, these words give it another meaning.
 const OTHER_MEANINGS: &str =
-    "BOS CLS END EOS FIRST MASK MAX MIN PAD PAGE PER SECOND SEP START STOP UNK";
+    "BOS CLS END EOS FIRST MASK MAX MIN NEXT PAD PAGE PER SECOND SEP START STOP UNK";
 /// Words in the names of keys that everybody may know.
 const PUBLIC_WORDS: &str = "ANON PUBLIC PUBLISHABLE";
 /// Further last words of names that only speak of a credential.

@@ -24,8 +24,9 @@ fn secret_for(name: &str) -> String {
 /// A credential in the key `list`, as the entry `name` or below it. `cure` puts it into the right place.
 fn recorded(list: &str, (name, path): (&str, &str), cure: &str) -> Problem {
     let fault = format!("in `{list}` is a credential, which the ledger would record");
-    let correction =
-        format!("{cure}. If the value is public or made up, add not_secret = [{name:?}]");
+    let correction = format!(
+        "{cure}. If the value is public or made up, add not_secret = [{name:?}] to this section"
+    );
     problem(ProblemKind::Misleading, (NO_KEY, path), fault, correction)
 }
 
@@ -39,7 +40,11 @@ fn written(list: &str, name: &str, value: &str) -> Option<Problem> {
     if ["config", "env"].contains(&list) {
         cure += ", and with to = [\"https://HOST/\"]";
     }
-    if list == "config" {
+    if list == "config" && path != name {
+        cure += &format!(
+            ". If the code needs the real value, remove it there, and let the code read a setting from reveal = {{ {secret:?} = \"secret:{secret}\" }}"
+        );
+    } else if list == "config" {
         cure += &format!(
             ". If the code needs the real value, write reveal = {{ {name:?} = \"secret:{secret}\" }} instead"
         );

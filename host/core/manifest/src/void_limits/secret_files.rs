@@ -23,16 +23,24 @@ impl SecretFile {
     }
 }
 
-/// The problem of a grant of `folder`, if it reaches one of the files.
+fn has_credential(file: &Path) -> bool {
+    let variables = dotenv::variables(file).unwrap_or_default();
+    (variables.iter()).any(|(name, value)| is_credential(name, value))
+}
+
+/// The problem of a grant of `folder`, if it reaches one of the files, or has a `.env` of its own with a credential.
 fn exposed(files: &[SecretFile], folder: &Path) -> Option<Problem> {
     let place = FolderLocation::of(folder);
-    let file = files.iter().find(|file| file.place.is_below(&place))?;
+    let reached = files.iter().filter(|file| file.place.is_below(&place));
+    let own = dotenv::layers(&folder.join(".env")).into_iter();
+    let own = own.filter(|file| has_credential(file));
+    let file = reached.map(|file| file.path.clone()).chain(own).next()?;
     Some(problem(
         ProblemKind::Misleading,
         ("directories", folder.display()),
         format!(
             "would give access to {}, a file with credentials",
-            file.path.display()
+            file.display()
         ),
         "move that file out of the folder, or grant a separate folder, such as data",
     ))
@@ -46,15 +54,9 @@ impl Manifest {
             .values()
             .filter_map(|own| own.env_file.as_deref());
         let named = BTreeSet::from_iter(named.map(|file| self.resolve(file)));
-        let has_credential = |file: &PathBuf| {
-            let variables = dotenv::variables(file).unwrap_or_default();
-            variables
-                .iter()
-                .any(|(name, value)| is_credential(name, value))
-        };
         let all = named
             .into_iter()
-            .filter(has_credential)
+            .filter(|file| has_credential(file))
             .chain([self.folder.join(".env")]);
         let all = all.flat_map(|file| dotenv::layers(&file));
         all.map(SecretFile::new).collect()
@@ -64,12 +66,7 @@ impl Manifest {
         let mut files = self.variable_files();
         let mut found = Vec::new();
         // A host checks the files of secrets itself when it starts a process.
-        let programs = if files.is_empty() {
-            Vec::new()
-        } else {
-            self.programs()
-        };
-        for program in programs {
+        for program in self.programs() {
             let (owner, sort) = program.split_once('.').unwrap_or((program.as_str(), ""));
             let workspace = self
                 .workspace
@@ -102,7 +99,7 @@ impl Manifest {
             .capability
             .iter()
             .map(|(name, own)| (name, &own.directories));
-        for (name, grants) in agents.chain(capabilities).filter(|_| !files.is_empty()) {
+        for (name, grants) in agents.chain(capabilities) {
             let folders = grants
                 .iter()
                 .map(|grant| self.resolve(Path::new(grant.host())));

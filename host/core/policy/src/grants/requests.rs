@@ -194,12 +194,13 @@ impl Restriction {
         self.request().is_some()
     }
 
-    /// True if it is about a host and a port, such as `db.internal:5432`.
+    /// True if it is about a host and a port, such as `db.internal:5432`. An address that no request could have counts too.
     #[must_use]
     pub fn is_about_server(&self, address: &str) -> bool {
         let server = format!("* {address}/").parse().ok();
-        let both = self.request().zip(server);
-        both.is_some_and(|(restricted, server)| restricted.part_of(&server).is_some())
+        self.request().is_some_and(|restricted| {
+            server.is_none_or(|server| restricted.part_of(&server).is_some())
+        })
     }
 
     /// True if it covers this request.

@@ -147,8 +147,11 @@ impl Commit<'_> {
         let clock = &self.system.clock;
         let now = clock.now_ns();
         let record = |(index, emitted)| {
-            emitted_event(self.subject, event, index, emitted, now)
-                .record(self.system.salt(), Some(self.start))
+            emitted_event(self.subject, event, index, emitted, now).record(
+                self.system,
+                &self.subject.credentials,
+                Some(self.start),
+            )
         };
         let events: Vec<Record> = (0..).zip(&run.emitted).map(record).collect();
         let checked = match run.status {
@@ -237,7 +240,9 @@ impl Commit<'_> {
                 .filter(|_| memory_keys::owner(&body.key).is_some()),
             ..Envelope::new(RecordKind::Memory, now)
         };
-        Record::new(envelope, Some((self.system.salt(), body.encode())), true)
+        subject
+            .credentials
+            .record(self.system, envelope, body.encode())
     }
 
     /// Adds the status of `run` and the next step to the envelope of an end, and logs a failure.
@@ -280,7 +285,7 @@ impl Commit<'_> {
             None => backoff_ns(run.status, conflicts.subtracted_from(subject.attempt)),
         };
         if run.status != EndStatus::Done {
-            tracing::warn!(target: "manes_runtime::activation", agent = subject.agent, flow = %subject.flow.short(), status = run.status.name(), "{}", run.message.escape_debug());
+            tracing::warn!(target: "manes_runtime::activation", agent = subject.agent, flow = %subject.flow.short(), status = run.status.name(), "{}", subject.credentials.shown(&run.message).escape_debug());
         }
         Envelope {
             status: Some(run.status.number()),

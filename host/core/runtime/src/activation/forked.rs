@@ -102,6 +102,7 @@ impl ForkRecords {
                 }
             }
         }
+        attempt.iter_mut().for_each(Entry::open);
         let forked = field(&fork, "task").and_then(|task| task.parse().ok());
         let tasks = task_calls::inherited(&attempt, original.call.unwrap_or_default(), forked);
         attempt.retain(|entry| entry.envelope.parent.or(entry.envelope.call) < original.call);

@@ -1,12 +1,14 @@
 //! Changes of the memory that do not wait for the end of an attempt.
 
 use crate::activation::HostContext;
+use crate::activation::sealing::Sealing;
+use manes_engine::credentials::Credentials;
 use manes_engine::journal::MemoryChange;
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::{FlowId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::Ledger;
-use manes_memory::{Memory, MemoryError};
+use manes_memory::{Memory, MemoryEntry, MemoryError};
 use manes_system::System;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,6 +18,9 @@ pub(crate) struct MemoryWriter {
     pub(crate) memory: Arc<Memory>,
     ledger: Arc<dyn Ledger>,
     system: System,
+    sealing: Sealing,
+    /// Those of the attempt for which it writes.
+    credentials: Option<Credentials>,
 }
 
 impl MemoryWriter {
@@ -24,7 +29,26 @@ impl MemoryWriter {
             memory: context.memory.clone(),
             ledger: context.ledger.clone(),
             system: context.system.clone(),
+            sealing: context.sealing.clone(),
+            credentials: None,
         }
+    }
+
+    /// The writer for an attempt that has met these credentials.
+    pub(crate) fn with_credentials(&self, credentials: &Credentials) -> Self {
+        Self {
+            credentials: Some(credentials.clone()),
+            ..self.clone()
+        }
+    }
+
+    /// The entry with this key. The records of the attempt then hide the credentials in it too.
+    pub(crate) async fn read(&self, key: &str) -> Result<Option<MemoryEntry>, MemoryError> {
+        let found = self.memory.entries().await?.get(key)?;
+        if let Some((credentials, found)) = self.credentials.as_ref().zip(found.as_ref()) {
+            credentials.learn_values(&found.hidden);
+        }
+        Ok(found)
     }
 
     /// Makes changes together, and returns when they are durable. The caller must not give up this future.
@@ -49,6 +73,13 @@ impl MemoryWriter {
         user: Option<UserId>,
         principal: String,
     ) -> Result<Option<u64>, MemoryError> {
+        let credentials = self
+            .credentials
+            .clone()
+            .unwrap_or_else(|| self.sealing.credentials());
+        for change in changes.values() {
+            credentials.learn_values(&change.hidden);
+        }
         let changes = self.memory.prepare(changes, user).await?;
         let now = self.system.clock.now_ns();
         let record = |body: &MemoryBody| {
@@ -59,7 +90,7 @@ impl MemoryWriter {
                 principal: Some(principal.clone()),
                 ..Envelope::new(RecordKind::Memory, now)
             };
-            Record::new(envelope, Some((self.system.salt(), body.encode())), true)
+            credentials.record(&self.system, envelope, body.encode())
         };
         let records: Vec<Record> = first
             .into_iter()

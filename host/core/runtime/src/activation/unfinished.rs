@@ -7,6 +7,7 @@
 use crate::turns;
 use manes_engine::content::event::{Event, UNFINISHED};
 use manes_engine::content::pictures::references;
+use manes_engine::credentials::Credentials;
 use manes_engine::deploy::Deployment;
 use manes_engine::recorded::ends::was_content_refused;
 use manes_engine::recorded::writes::{self, Write};
@@ -43,14 +44,17 @@ pub struct FailedTurn {
 }
 
 /// The messages for an agent in the turn `current`, as JSON. A turn whose content was erased is left out.
+/// `met` gets the credentials of the records that it reads.
 pub(crate) fn describe(
     ledger: &dyn Ledger,
     (deployment, activation): (&Deployment, ActivationId),
     failed: &[FailedTurn],
     current: Option<&turns::Turn>,
+    met: &Credentials,
 ) -> Result<Option<String>, LedgerError> {
     let mut found = Found {
         ledger,
+        met,
         agent: &deployment.name,
         turns: BTreeMap::new(),
         retold: Vec::new(),
@@ -83,7 +87,7 @@ pub(crate) fn describe(
 /// The messages with which an attempt has started.
 #[must_use]
 pub fn in_start(start: &Entry) -> Option<String> {
-    let body = Item::decode(start.body.as_deref()?).ok()?;
+    let body = Item::decode(&start.clear_body().or_else(|| start.body.clone())?).ok()?;
     Some(body.get(UNFINISHED)?.as_text()?.to_owned())
 }
 
@@ -98,6 +102,7 @@ pub(crate) fn added_to(mut event: Event, messages: Option<String>) -> Event {
 /// Collects the turns that an agent does not remember.
 struct Found<'a> {
     ledger: &'a dyn Ledger,
+    met: &'a Credentials,
     agent: &'a str,
     /// The turns by the positions of their events. Messages that had no event stand before the one that brought them.
     turns: BTreeMap<(u64, isize), Turn>,
@@ -237,11 +242,9 @@ impl Found<'_> {
     }
 
     fn turn_at(&self, position: u64) -> Result<Option<turns::Turn>, LedgerError> {
-        Ok(self
-            .ledger
-            .read(position, 1)?
-            .first()
-            .and_then(turns::Turn::of))
+        let event = self.ledger.read(position, 1)?;
+        self.met.learn_from(&event);
+        Ok(event.first().and_then(turns::Turn::of))
     }
 
     /// The records of the agent's activations in a flow, except `own`, by their first positions.
@@ -282,6 +285,8 @@ impl Found<'_> {
                 records.extend((entry.envelope.kind() != RecordKind::Workspace).then_some(entry));
             },
         )?;
+        self.met.learn_from(&records);
+        records.iter_mut().for_each(Entry::open);
         Ok(records)
     }
 }

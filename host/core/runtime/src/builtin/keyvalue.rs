@@ -101,7 +101,7 @@ pub(super) fn capability(writer: MemoryWriter) -> Result<BuiltinCapability, WitE
         "atomics.cas.current",
     ];
     let create = move |guest: &GuestContext, _| StoreInstance {
-        writer: writer.clone(),
+        writer: writer.with_credentials(&guest.journal.subject().credentials),
         guest: guest.environment.clone(),
         handles: HashMap::new(),
     };

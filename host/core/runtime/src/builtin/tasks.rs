@@ -216,8 +216,9 @@ impl TaskInstance {
             activation: Some(attempt.activation),
             ..event.envelope(Some(cause))
         };
-        let body = (self.journal.system().salt(), event.body());
-        Record::new(envelope, Some(body), true)
+        attempt
+            .credentials
+            .record(self.journal.system(), envelope, event.body())
     }
 
     fn tasks(&self, ids: &[Value]) -> Result<Vec<EventKey>, Refusal> {
@@ -247,7 +248,9 @@ impl TaskInstance {
         let (case, value) = match outcome {
             TaskOutcome::Open => ("open", None),
             TaskOutcome::Failed(position) => {
-                let record = self.ledger.read(position, 1)?.into_iter().next();
+                let mut record = self.ledger.read(position, 1)?.into_iter().next();
+                self.attempt().credentials.learn_from(&record);
+                record.iter_mut().for_each(Entry::open);
                 let why = record.map_or_else(String::new, |record| failure(&record));
                 ("failed", Some(Value::String(why)))
             }
@@ -257,7 +260,9 @@ impl TaskInstance {
                     for record in self.ledger.read_each(positions)? {
                         *bytes += record.body.as_ref().map_or(0, |body| body.len());
                         self.attempt().check_outcome_size(*bytes)?;
-                        events.extend(event_of(&record));
+                        record.check_unlocked()?;
+                        self.attempt().credentials.learn_from([&record]);
+                        events.extend(Event::delivered(&record));
                     }
                 }
                 events.sort_by(|a, b| a.source.cmp(&b.source));
@@ -360,10 +365,6 @@ fn failure(record: &Entry) -> String {
         }
         _ => "an operator has closed it".to_owned(),
     }
-}
-
-fn event_of(record: &Entry) -> Option<Event> {
-    Event::from_record(&record.envelope, record.body.as_deref()?)
 }
 
 /// Reads a `draft`.

@@ -4,12 +4,14 @@ use super::{Host, HostError, SubmissionReceipt};
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::query;
 use crate::router::RouterCommand;
+use manes_engine::credentials::{for_approver, has_stand_in};
 use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::ids::{ActivationId, Digest, PublicKey};
 use manes_format::keys::{self, answer_payload};
-use manes_format::record::{AnswerStatus, Envelope, Record, RecordKind};
+use manes_format::record::{AnswerStatus, Envelope, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::grants::{Approvers, Verdict, Vote, may_answer, verdict};
+use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -130,6 +132,10 @@ impl Host {
         let by: Vec<String> = by.into_iter().collect();
         let body = AnswerBody {
             by: by.join(", "),
+            restored: arguments
+                .map(|changed| with_credentials(asked, changed))
+                .transpose()?
+                .flatten(),
             reason: answer.reason,
             arguments: answer.arguments,
         };
@@ -145,8 +151,9 @@ impl Host {
             arguments: digest,
             ..self.command_envelope(RecordKind::Answer, principal)
         };
-        let body = (self.context.system.salt(), body.encode());
-        let record = Record::new(envelope, Some(body), true);
+        let credentials = self.context.sealing.credentials();
+        credentials.learn_from([asked]);
+        let record = credentials.record(&self.context.system, envelope, body.encode());
         let appended = ledger.append(vec![record]).await?;
         Ok(SubmissionReceipt {
             key: work.event,
@@ -215,6 +222,46 @@ impl Host {
         }
         Ok(())
     }
+}
+
+/// The `changed` arguments with the credentials of the question, if the person has seen stand-ins for some.
+fn with_credentials(asked: &Entry, changed: &str) -> Result<Option<String>, HostError> {
+    let question = |body: Option<&[u8]>| {
+        QuestionBody::decode(&asked.envelope, body).filter(|body| body.input.is_none())
+    };
+    let (Some(shown), Some(real), Ok(mut changed)) = (
+        question(for_approver(asked).as_deref()),
+        question(asked.clear_body().as_deref()),
+        serde_json::from_str::<Json>(changed),
+    ) else {
+        return Ok(None);
+    };
+    if shown.arguments == real.arguments {
+        return Ok(None);
+    }
+    restore(&mut changed, &shown.arguments, &real.arguments).map_err(|name| {
+        HostError::Answer(format!(
+            "the changed argument {name} still contains the stand-in for a credential; leave that argument as it was, or write the real value"
+        ))
+    })?;
+    Ok(Some(changed.to_string()))
+}
+
+/// Gives each unchanged part its real value. Fails with the name of a changed part that has kept a stand-in.
+fn restore(changed: &mut Json, shown: &Json, real: &Json) -> Result<(), String> {
+    match changed {
+        _ if shown == real => {}
+        _ if changed == shown => changed.clone_from(real),
+        Json::Object(fields) if shown.is_object() => {
+            for (name, field) in fields {
+                let [shown, real] = [shown, real].map(|json| json.get(name).unwrap_or(&Json::Null));
+                restore(field, shown, real).map_err(|_| format!("{name:?}"))?;
+            }
+        }
+        other if has_stand_in(&other.to_string()) => return Err(String::new()),
+        _ => {}
+    }
+    Ok(())
 }
 
 fn vote(answer: &Entry) -> Vote {

@@ -2,6 +2,7 @@
 
 use crate::manifest::Manifest;
 use crate::turns::{ROLLED_BACK, Turn};
+use manes_engine::credentials::Credentials;
 use manes_engine::journal::MemoryChange;
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::record::RecordKind;
@@ -42,7 +43,7 @@ pub(super) fn restored(
     let (earlier, later) = all.split_at(all.partition_point(|turn| Some(turn.position) <= after));
     let (mut wanted, mut has_others) = (BTreeMap::new(), false);
     for turn in later {
-        for MemoryBody { key, version, .. } in changes(records, turn)? {
+        for MemoryBody { key, version, .. } in changes(records, turn, &Credentials::default())? {
             if is_conversation(manifest, &key) {
                 let earliest = wanted.entry(key).or_insert(u64::MAX);
                 *earliest = version.saturating_sub(1).min(*earliest);
@@ -59,11 +60,12 @@ pub(super) fn restored(
     while !wanted.is_empty()
         && let Some(turn) = earlier.next()
     {
+        let met = Credentials::default();
         for MemoryBody {
             key,
             value,
             version,
-        } in changes(records, turn)?
+        } in changes(records, turn, &met)?
         {
             if wanted.get(&key) == Some(&version) {
                 wanted.remove(&key);
@@ -71,6 +73,7 @@ pub(super) fn restored(
                     key,
                     MemoryChange {
                         value,
+                        hidden: met.values(),
                         ..MemoryChange::default()
                     },
                 );
@@ -83,13 +86,19 @@ pub(super) fn restored(
     }))
 }
 
-fn changes(records: &impl Records, turn: &Turn) -> Result<Vec<MemoryBody>, LedgerError> {
+/// `met` gets the credentials in their values.
+fn changes(
+    records: &impl Records,
+    turn: &Turn,
+    met: &Credentials,
+) -> Result<Vec<MemoryBody>, LedgerError> {
     let mut changes = Vec::new();
     records.each_at(
         &records.positions(&RecordQuery::Flow(turn.event.flow))?,
         |entry| {
             if entry.envelope.kind() == RecordKind::Memory {
-                changes.extend(entry.body.as_deref().and_then(MemoryBody::decode));
+                met.learn_from([&entry]);
+                changes.extend(MemoryBody::of(&entry));
             }
         },
     )?;

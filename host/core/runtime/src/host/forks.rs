@@ -7,6 +7,7 @@ use crate::attempt_record::AttemptRecord;
 use crate::host::fork_plan::{ForkPlan, ForkPoint};
 use crate::query;
 use manes_api::ForkRequest;
+use manes_engine::credentials::has_stand_in;
 use manes_engine::interface::{InterfaceFunction, find_function};
 use manes_engine::recorded::calls;
 use manes_engine::sandbox::component::CompiledComponent;
@@ -74,6 +75,12 @@ impl Host {
         {
             function.chosen(answer).map_err(cannot)?;
         }
+        let is_sealed = |entry: &Entry| entry.envelope.call == Some(call) && entry.hidden.is_some();
+        if answer.is_some_and(|answer| has_stand_in(&answer.to_string()))
+            && plan.chosen.attempt.calls.iter().any(is_sealed)
+        {
+            return Err(cannot("the answer has the stand-in of a credential, which the agent would send on; write the real value in the place of xxxx".to_owned()));
+        }
         check_writes(&plan, request)?;
         let erased = || cannot("the data of its event was erased".to_owned());
         let root = record.events.first().ok_or_else(erased)?;
@@ -122,11 +129,8 @@ impl Host {
                 ..self.command_envelope(RecordKind::Fork, principal)
             };
             let body = forked::body(answer.filter(|_| task.is_none()), task);
-            records.push(Record::new(
-                envelope,
-                Some((self.context.system.salt(), body)),
-                true,
-            ));
+            let credentials = self.context.sealing.credentials();
+            records.push(credentials.record(&self.context.system, envelope, body));
             if let Some(task) = task {
                 let workflow = ActivationId::new(&ledger.id(), agent, &key, 0);
                 (owner, key) = (Some(workflow), key_in_fork(&workflow, &task));

@@ -4,10 +4,11 @@ use super::{Host, HostError, users};
 use crate::activation::HostContext;
 use crate::activation::memory_writer::MemoryWriter;
 use manes_engine::content::memory_keys::{self, Owner};
+use manes_engine::credentials::has_stand_in;
 use manes_engine::journal::MemoryChange;
 use manes_format::ids::{FlowId, UserId};
 use manes_ledger::RecordQuery;
-use manes_memory::{Memory, check_change};
+use manes_memory::{Memory, MemoryError, check_change};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -29,6 +30,15 @@ impl Host {
         principal: &str,
     ) -> Result<(), HostError> {
         check_change(&key, value.as_deref())?;
+        if value.as_deref().is_some_and(has_stand_in)
+            && let Some(old) = self.memory().entries().await?.get(&key)?
+            && !old.hidden.is_empty()
+        {
+            let why = format!(
+                "{key} has credentials, and the new value would replace them by their stand-ins; write the real values in the place of xxxx, or leave them out"
+            );
+            return Err(MemoryError::Invalid(why).into());
+        }
         self.write_memory(key, value, None, principal).await
     }
 

@@ -39,6 +39,7 @@ impl Host {
     }
 
     async fn deploy_in_current_edition(&self) -> Result<(), HostError> {
+        self.context.sealing.begin();
         let mut registry = self.registry.lock().await;
         let mut manifest = Manifest::clone(&self.manifest());
         manifest.edition = Edition::Current;

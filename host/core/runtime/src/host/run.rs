@@ -164,6 +164,7 @@ impl Host {
         let file = file.and_then(|derived| derived.foreign_file(manes_memory::FILE));
         let context = HostContext {
             active_grants: ActiveGrants::default(),
+            sealing: crate::activation::sealing::Sealing::new(ledger.clone(), manifest.edition),
             service: Arc::default(),
             memory: Arc::new(Memory::new(ledger.clone(), file)),
             ledger,

@@ -76,7 +76,7 @@ impl PendingSubmissions {
                 if let Some(index) = find(&*context.ledger, event.key)? {
                     return Ok::<u64, HostError>(index);
                 }
-                let record = event.record(context.system.salt(), None);
+                let record = event.record(&context.system, &context.sealing.credentials(), None);
                 let position = match restored.is_empty() {
                     true => Some(append(&*context.ledger, record, event.key, urgency).await?),
                     false => {
@@ -193,9 +193,8 @@ async fn resolve_duplicate(
     let ledger = &context.ledger;
     let entries = ledger.read(index, 1)?;
     let first = entries.first();
-    let is_same = first.is_some_and(|first| match first.body.as_deref() {
-        Some(body) => Event::from_record(&first.envelope, body)
-            .is_some_and(|before| before.same_content(event)),
+    let is_same = first.is_some_and(|first| match first.body {
+        Some(_) => Event::delivered(first).is_some_and(|before| before.same_content(event)),
         // The content was erased. An event with the same key and topic counts as the same event, so
         // that nothing is done twice.
         None => first.envelope.topic.as_deref() == Some(event.topic.as_str()),
@@ -216,12 +215,10 @@ async fn resolve_duplicate(
         principal: Some(event.source.clone()),
         ..Envelope::new(RecordKind::Conflict, context.system.clock.now_ns())
     };
-    ledger
-        .append(vec![Record::new(
-            envelope,
-            Some((context.system.salt(), event.body())),
-            true,
-        )])
-        .await?;
+    let record = context
+        .sealing
+        .credentials()
+        .record(&context.system, envelope, event.body());
+    ledger.append(vec![record]).await?;
     Err(HostError::Conflict { id: id.to_owned() })
 }

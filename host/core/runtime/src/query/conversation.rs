@@ -4,9 +4,10 @@ use super::{end::end, gather::gather};
 use crate::turns::{self, Turn, remaining, turns};
 use manes_api::MessageView;
 use manes_engine::content::event::HISTORY;
+use manes_engine::credentials::Credentials;
 use manes_format::ids::FlowId;
 use manes_ledger::LedgerError;
-use manes_ledger::records::Records;
+use manes_ledger::records::{Records, WithStandIns};
 use std::collections::HashMap;
 
 const TURNS_MAX: usize = 30;
@@ -18,11 +19,13 @@ const CHARS_MAX: usize = 2000;
 /// # Errors
 /// The ledger cannot be read.
 pub fn conversation(records: &impl Records, flow: FlowId) -> Result<Vec<MessageView>, LedgerError> {
+    let records = &WithStandIns(records);
     let Some(request) = Turn::of_flow(records, flow)? else {
         return Ok(Vec::new());
     };
     let mut messages = Vec::new();
     let mut add = |role: &str, text: &str, later| {
+        let text = Credentials::default().shown(text);
         let mut shown: String = text.chars().take(CHARS_MAX).collect();
         shown.extend((shown.len() < text.len()).then_some('…'));
         messages.push(MessageView {

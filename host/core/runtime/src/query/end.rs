@@ -33,6 +33,7 @@ pub fn end_with_receivers(
         .attempts
         .iter_mut()
         .for_each(|attempt| attempt.calls.clear());
+    record.open_answers();
     let view = view(flow, &record);
     let results = record
         .events

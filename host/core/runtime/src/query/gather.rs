@@ -5,6 +5,7 @@ use super::scores::is_score;
 use super::subscriptions::Subscriptions;
 use crate::attempt_record::{AttemptRecord, OpenQuestion, ParkedCall};
 use crate::versions::AttemptVersions;
+use manes_engine::credentials::Credentials;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::record::{AnswerStatus, RecordKind};
 use manes_ledger::records::Records;
@@ -33,6 +34,35 @@ pub struct FlowRecord {
     pub failed: bool,
     /// The version of the project under which its first attempt began.
     pub version: Option<u64>,
+}
+
+impl FlowRecord {
+    /// Puts the credentials back into its results, for their recipient.
+    pub fn open_answers(&mut self) {
+        let results = self
+            .events
+            .iter_mut()
+            .filter(|event| self.answers.contains(&event.leaf));
+        results.for_each(Entry::open);
+    }
+
+    /// Puts the credentials back into all records, to compare a run with them. Adds them to `credentials`, which can hide them in a report.
+    pub fn open(&mut self, credentials: &Credentials) {
+        for record in self.records_mut() {
+            credentials.learn_from([&*record]);
+            record.open();
+        }
+    }
+
+    /// See [`Entry::keep_stand_ins`].
+    pub fn keep_stand_ins(&mut self) {
+        self.records_mut().for_each(Entry::keep_stand_ins);
+    }
+
+    fn records_mut(&mut self) -> impl Iterator<Item = &mut Entry> {
+        let attempts = self.attempts.iter_mut();
+        (self.events.iter_mut()).chain(attempts.flat_map(AttemptRecord::records_mut))
+    }
 }
 
 /// A flow or an activation that was found by the beginning of its id.

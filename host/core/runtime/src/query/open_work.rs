@@ -77,6 +77,7 @@ impl OpenWork {
             | RecordKind::Forgotten
             | RecordKind::Workspace
             | RecordKind::Witness
+            | RecordKind::Keyring
             | RecordKind::Dismiss
             | RecordKind::Lead
             | RecordKind::Question

@@ -304,10 +304,18 @@ impl FlowProgress {
             .is_some_and(|notes| notes.get("failed").is_some());
         let (interface, function) = record.function.as_deref()?.split_once('#')?;
         match (unversioned(interface), function) {
-            (MODELS, _) => self.model(
-                entry,
-                ModelCall::new(record.function.as_deref()?, &body, args.as_ref())?,
-            ),
+            (MODELS, _) => {
+                // The client gets the text as the model has written it.
+                let clear = entry
+                    .hidden
+                    .as_ref()
+                    .and_then(|_| CallBody::decode(&entry.clear_body()?).ok());
+                let body = clear.as_ref().unwrap_or(&body);
+                self.model(
+                    entry,
+                    ModelCall::new(record.function.as_deref()?, body, args.as_ref())?,
+                )
+            }
             // The client has seen this call in an earlier attempt, and it is not made again.
             (TOOLS, _)
                 if attempt.number > 1 && record.status == Some(CallStatus::Reused.number()) =>

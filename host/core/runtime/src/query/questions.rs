@@ -3,6 +3,7 @@
 use crate::attempt_record::{AttemptRecord, OpenQuestion};
 use manes_api::{AnswerView, DeadLetter, InputView, QuestionView};
 use manes_engine::content::time::rfc3339;
+use manes_engine::credentials::for_approver;
 use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::record::AnswerStatus;
 use manes_format::value::Value;
@@ -15,7 +16,7 @@ use serde_json::json;
 /// The question as people see it, without answers.
 pub(super) fn view(asked: &Entry) -> QuestionView {
     let envelope = &asked.envelope;
-    let body = QuestionBody::decode(envelope, asked.body.as_deref()).unwrap_or_default();
+    let body = QuestionBody::decode(envelope, for_approver(asked).as_deref()).unwrap_or_default();
     let until = envelope.until_ns.map(rfc3339);
     QuestionView {
         about: body.about,

@@ -56,6 +56,7 @@ fn current(records: &[Entry]) -> Vec<ScoreView> {
                 value,
                 version: body.version,
                 changed_ns: record.envelope.time_ns,
+                hidden: Vec::new(),
             })
         }));
     }

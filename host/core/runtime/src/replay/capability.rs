@@ -112,7 +112,8 @@ impl Replayer {
         recorded: &AttemptRecord,
         name: &str,
     ) -> Result<Vec<ReplayReport>, ReplayError> {
-        let mut reports = Vec::new();
+        let (mut reports, opened) = (Vec::new(), Box::new(super::Opened::new(recorded)));
+        let recorded = &opened.recorded;
         for instance in served_instances(&recorded.calls, name)? {
             let mut capability = self.capability(records, recorded, name)?;
             let (event, agent) = inputs(recorded)?;
@@ -124,6 +125,7 @@ impl Replayer {
                 flow: event.flow,
                 activation: start.activation.unwrap_or_default(),
                 attempt: start.attempt.unwrap_or(1),
+                credentials: opened.credentials.clone(),
                 ..AttemptContext::default()
             };
             let strictness = match self.replacement {
@@ -143,7 +145,7 @@ impl Replayer {
                 super::readings::fit(ReplayCursor::new(own, strictness), journal, trial).await;
             let journal = journal(cursor);
             let run = instance.run(&capability, &journal, caller).await?;
-            reports.push(report(&capability, &journal, run));
+            reports.push(opened.report(report(&capability, &journal, run))?);
         }
         Ok(reports)
     }

@@ -47,12 +47,14 @@ pub(super) struct Plan {
     pub(super) is_same_engine: bool,
     /// True if the host has ended the recorded attempt, such as at a deadline. That end is an input of the replay.
     pub(super) is_imposed: bool,
+    /// True if the agent gets stand-ins for credentials, on which it computes differently.
+    pub(super) has_stand_ins: bool,
 }
 
 impl Plan {
     /// True if the same instructions cost the same fuel as in the record.
     pub(super) fn counts_same_fuel(&self) -> bool {
-        self.mode == Mode::Audit && self.is_same_engine
+        self.mode == Mode::Audit && self.is_same_engine && !self.has_stand_ins
     }
 
     /// Ends the run soon after the point at which the host has ended the recorded one. All recorded calls came before that.

@@ -185,6 +185,7 @@ impl Judge<'_> {
             stderr: result.stderr.clone(),
             last_call: result.last_call.as_deref().cloned(),
             capability: None,
+            stand_ins: Vec::new(),
             shifted_clocks: misfits.shifted(got_past || self.ends_as_recorded),
             would_emit: would_emit.collect(),
             native: component.native().map(|_| match result.program {

@@ -196,6 +196,7 @@ mod tests {
             leaf: Digest::default(),
             envelope: envelope.into(),
             body: None,
+            hidden: None,
         }
     }
 

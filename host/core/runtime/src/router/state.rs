@@ -302,6 +302,7 @@ impl RouterState {
             | RecordKind::Forgotten
             | RecordKind::Workspace
             | RecordKind::Witness
+            | RecordKind::Keyring
             | RecordKind::Dismiss
             | RecordKind::Lead
             | RecordKind::Fork

@@ -209,6 +209,8 @@ pub(super) struct AnswerMessage {
     /// As JSON.
     pub(super) notes: Option<String>,
     pub(super) cost: Option<manes_engine::shared::spending::CallCost>,
+    /// The credentials that the outcome may contain, with their names.
+    pub(super) credentials: Vec<(String, String)>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

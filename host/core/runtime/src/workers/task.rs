@@ -8,7 +8,7 @@ use manes_engine::content::pictures::Picture;
 use manes_engine::journal::{MemoryChanges, SharedState};
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
-use manes_ledger::Entry;
+use manes_ledger::{Entry, Hidden, SealingKey};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -19,6 +19,7 @@ pub(super) struct TaskMessage {
     pub(super) attempt: AttemptId,
     event: EntryMessage,
     unfinished: Option<String>,
+    in_unfinished: Vec<(String, String)>,
     files: Vec<Picture>,
     generation: u64,
     earlier: Vec<EntryMessage>,
@@ -32,6 +33,7 @@ pub(super) struct TaskMessage {
     root: Option<EntryMessage>,
     fork: Option<(EntryMessage, Vec<EntryMessage>)>,
     may_have_started: bool,
+    key: Option<SealingKey>,
 }
 
 impl TaskMessage {
@@ -46,6 +48,7 @@ impl TaskMessage {
             },
             event: EntryMessage::new(&task.event),
             unfinished: task.unfinished.clone(),
+            in_unfinished: task.in_unfinished.clone(),
             files: task.files.clone(),
             generation: task.generation,
             earlier: entries(&task.earlier),
@@ -60,6 +63,7 @@ impl TaskMessage {
                 .as_ref()
                 .map(|fork| (EntryMessage::new(&fork.fork), entries(&fork.attempt))),
             may_have_started: task.may_have_started,
+            key: task.key,
         }
     }
 
@@ -93,6 +97,7 @@ impl TaskMessage {
             fork,
             event: self.event.entry()?,
             unfinished: self.unfinished,
+            in_unfinished: self.in_unfinished,
             files: self.files,
             activation: self.attempt.activation,
             attempt: self.attempt.number,
@@ -106,6 +111,7 @@ impl TaskMessage {
             may_have_started: self.may_have_started,
             was_dropped: self.was_dropped,
             is_restored: self.is_restored,
+            key: self.key,
         })
     }
 }
@@ -117,6 +123,7 @@ struct EntryMessage {
     leaf: Digest,
     envelope: Vec<u8>,
     body: Option<Bytes>,
+    hidden: Option<Hidden>,
 }
 
 impl EntryMessage {
@@ -126,6 +133,7 @@ impl EntryMessage {
             leaf: entry.leaf,
             envelope: entry.envelope.encode(),
             body: entry.body.clone(),
+            hidden: entry.hidden.as_deref().cloned(),
         }
     }
 
@@ -135,6 +143,7 @@ impl EntryMessage {
             envelope: Arc::new(Envelope::decode(&self.envelope).ok()?),
             leaf: self.leaf,
             body: self.body,
+            hidden: self.hidden.map(Arc::new),
         })
     }
 }

@@ -45,8 +45,7 @@ impl Knowledge {
         };
         ledger.each_at(&ledger.positions(&RecordQuery::Memory)?, |entry| {
             if entry.envelope.kind() == RecordKind::Memory
-                && let Some(MemoryBody { key, value, .. }) =
-                    entry.body.as_deref().and_then(MemoryBody::decode)
+                && let Some(MemoryBody { key, value, .. }) = MemoryBody::of(&entry)
                 && (key.starts_with(TOKENS) || key.starts_with(PARTITIONS))
             {
                 known.all_tokens.extend(value.as_deref().and_then(hash_in));

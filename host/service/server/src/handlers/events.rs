@@ -213,8 +213,16 @@ pub(crate) async fn submit(
         Err(error) => return Err(error.into()),
         Ok(None) => None,
         Ok(Some(ended)) => {
-            let mut outcome =
-                outcome(&host, &ledger, &receipt, known, ended, &client.sight).await?;
+            let mut outcome = outcome(
+                &host,
+                &ledger,
+                &receipt,
+                known,
+                ended,
+                &client,
+                &client.sight,
+            )
+            .await?;
             client.sight.flow(&mut outcome.flow);
             // After a time limit, these lines describe the work of all agents.
             if client.sight.is_customer()
@@ -243,18 +251,16 @@ pub(crate) fn created(
 
 pub(crate) async fn requeue(
     State(state): State<HostState>,
-    Principal {
-        name: principal, ..
-    }: Principal,
+    client: Principal,
     Path(id): Path<String>,
     Json(request): Json<RequeueRequest>,
 ) -> Result<Json<SubmitReply>, RouteError> {
     let activation = activation(&state, id).await?;
     let receipt = state
         .host
-        .requeue(activation, request.repeat_writes, &principal)
+        .requeue(activation, request.repeat_writes, &client.name)
         .await?;
-    finish(&state, &receipt, request.wait_ms).await
+    finish(&state, &client, &receipt, request.wait_ms).await
 }
 
 pub(crate) async fn dismiss(
@@ -271,15 +277,13 @@ pub(crate) async fn dismiss(
 
 pub(crate) async fn fork(
     State(state): State<HostState>,
-    Principal {
-        name: principal, ..
-    }: Principal,
+    client: Principal,
     Path(id): Path<String>,
     Json(request): Json<ForkRequest>,
 ) -> Result<Json<SubmitReply>, RouteError> {
     let activation = activation(&state, id).await?;
-    let receipt = state.host.fork(activation, &request, &principal).await?;
-    finish(&state, &receipt, request.wait_ms).await
+    let receipt = state.host.fork(activation, &request, &client.name).await?;
+    finish(&state, &client, &receipt, request.wait_ms).await
 }
 
 pub(crate) async fn cancel(
@@ -306,12 +310,15 @@ pub(crate) async fn activation(state: &HostState, id: String) -> Result<Activati
 /// Waits for the end of a flow that existed before the request.
 pub(crate) async fn finish(
     HostState { host, ledger, .. }: &HostState,
+    client: &Principal,
     receipt: &SubmissionReceipt,
     wait_ms: Option<u64>,
 ) -> Result<Json<SubmitReply>, RouteError> {
     let outcome = match wait(host, receipt, wait_ms).await? {
         None => None,
-        Some(ended) => Some(outcome(host, ledger, receipt, None, ended, &Sight::All).await?),
+        Some(ended) => {
+            Some(outcome(host, ledger, receipt, None, ended, client, &Sight::All).await?)
+        }
     };
     Ok(Json(reply(receipt, outcome)))
 }
@@ -334,6 +341,7 @@ async fn outcome(
     receipt: &SubmissionReceipt,
     known: Option<Subscriptions>,
     end: WaitEnd,
+    client: &Principal,
     sight: &Sight,
 ) -> Result<FlowOutcome, RouteError> {
     let SubmissionReceipt { flow, index, .. } = *receipt;
@@ -361,6 +369,9 @@ async fn outcome(
     };
     let (mut record, [used, input]) = ledger.read_since(since, read).await?;
     sight.choose_answers(&mut record);
+    if client.keep_own_credentials(&mut record) {
+        record.open_answers();
+    }
     let mut flow = query::view(flow, &record);
     [flow.tokens, flow.cost] = used;
     [flow.input_tokens, flow.cached_tokens] = input;

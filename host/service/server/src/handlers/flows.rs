@@ -121,9 +121,13 @@ pub(crate) async fn show(
     Query(FlowQuery { calls }): Query<FlowQuery>,
 ) -> Result<Json<FlowView>, RouteError> {
     let read = move |ledger: &_| {
-        let (flow, _) = client.find_flow(ledger, &id)?;
+        let (flow, root) = client.find_flow(ledger, &id)?;
         let mut record = query::gather(ledger, flow)?;
         client.sight.choose_answers(&mut record);
+        // An application polls for its result here, while an operator only inspects the flow.
+        if client.token().is_some() && client.has_submitted(&root) {
+            record.open_answers();
+        }
         let [tokens, cost] = query::used(&record);
         let [input_tokens, cached_tokens] = query::model_input(&record);
         if calls == Some(false) {

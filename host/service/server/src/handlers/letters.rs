@@ -29,7 +29,7 @@ pub(crate) async fn retry(
 ) -> Result<Json<SubmitReply>, RouteError> {
     let activation = events::activation(&state, id).await?;
     let receipt = state.host.retry(activation, &client.name).await?;
-    events::finish(&state, &receipt, wait_ms).await
+    events::finish(&state, &client, &receipt, wait_ms).await
 }
 
 pub(crate) async fn open_decisions(
@@ -125,7 +125,7 @@ pub(crate) async fn decide(
                 .await?
         }
     };
-    events::finish(&state, &receipt, wait_ms).await
+    events::finish(&state, &client, &receipt, wait_ms).await
 }
 
 /// Refuses changed arguments that the rules would deny, so that the person can correct them.

@@ -190,8 +190,7 @@ async fn emitted(
         let response = attempts
             .flat_map(|attempt| attempt.emitted.iter().map(move |entry| (attempt, entry)))
             .find_map(|(attempt, entry)| {
-                let event = Event::from_record(&entry.envelope, entry.body.as_deref()?)
-                    .filter(|event| event.topic == topic)?;
+                let event = Event::delivered(entry).filter(|event| event.topic == topic)?;
                 let response = serde_json::from_slice(event.content.data.as_bytes()).ok()?;
                 Some((response, pieces::attempt_of(&attempt.start.envelope)))
             });

@@ -13,8 +13,8 @@ use manes_engine::content::event::Event;
 use manes_engine::provider::BoxFuture;
 use manes_engine::shared::live_text::DraftReader;
 use manes_format::ids::{Digest, FlowId};
-use manes_ledger::Ledger;
 use manes_ledger::records::Records as _;
+use manes_ledger::{Entry, Ledger};
 use manes_runtime::host::{Host, HostError, SubmissionReceipt};
 use manes_runtime::query::{self, Cursor, FlowProgress, FlowRecord, Subscriptions};
 use serde_json::Value;
@@ -63,6 +63,8 @@ pub(super) struct Run {
     /// Resolves when the router has no work of the flow any more. It stays pending if the host stops first.
     ended: BoxFuture<'static, ()>,
     has_ended: bool,
+    /// False if another client has started the flow.
+    is_own: bool,
     /// True if the ledger may have further records of the flow.
     is_behind: bool,
     stops_for_people: bool,
@@ -99,6 +101,7 @@ impl Run {
             }),
             chat: None,
             has_ended: false,
+            is_own: true,
             is_behind: true,
             stops_for_people: false,
             inputs: BTreeMap::new(),
@@ -116,6 +119,12 @@ impl Run {
     /// Shows only what is meant for the person who has asked.
     pub(super) fn in_chat(mut self, view: Option<ChatView>) -> Self {
         self.chat = view;
+        self
+    }
+
+    /// Unless the client has started the flow, it gets stand-ins for the credentials in its records.
+    pub(super) fn begun_with(mut self, root: &Entry) -> Self {
+        self.is_own = self.client.has_submitted(root);
         self
     }
 
@@ -284,6 +293,7 @@ impl Run {
     /// Applies the next records.
     async fn read(&mut self) -> Result<(), RouteError> {
         let (flow, mut progress) = (self.receipt.flow, std::mem::take(&mut self.progress));
+        let is_own = self.is_own;
         let read = move |ledger: &Arc<dyn Ledger>| {
             let positions = durable_positions(ledger, flow, progress.next())?;
             let mut bytes = 0;
@@ -291,7 +301,10 @@ impl Run {
                 if bytes > PART_BYTES_MAX {
                     return Ok((progress, true));
                 }
-                ledger.each_at(&[position], |entry| {
+                ledger.each_at(&[position], |mut entry| {
+                    if !is_own {
+                        entry.keep_stand_ins();
+                    }
                     bytes += RECORD_BYTES + entry.body.as_deref().map_or(0, <[u8]>::len);
                     progress.apply(&entry);
                 })?;
@@ -312,7 +325,7 @@ impl Run {
 
     async fn end(&mut self) -> Result<RunEnd, RouteError> {
         let SubmissionReceipt { flow, index, .. } = self.receipt;
-        let (sight, chat) = (self.client.sight.clone(), self.chat.clone());
+        let (sight, chat, is_own) = (self.client.sight.clone(), self.chat.clone(), self.is_own);
         let (known, tokens, has_ended) =
             (self.known.take(), self.progress.tokens(), self.has_ended);
         let read = move |ledger: &Arc<dyn Ledger>| {
@@ -320,6 +333,9 @@ impl Run {
                 Some(known) => query::gather_from(ledger, flow, index, known)?,
                 None => query::gather(ledger, flow)?,
             };
+            if !is_own {
+                record.keep_stand_ins();
+            }
             let topic = record
                 .events
                 .first()
@@ -406,7 +422,7 @@ pub(super) fn graph_state(flow: &FlowRecord) -> Value {
         .iter()
         .filter(|event| flow.answers.contains(&event.leaf));
     let state = results.find_map(|result| {
-        let event = Event::from_record(&result.envelope, result.body.as_deref()?)?;
+        let event = Event::delivered(result)?;
         serde_json::from_str(event.content.extensions.get("manesstate")?).ok()
     });
     state.unwrap_or_default()

@@ -204,7 +204,8 @@ async fn find_run(
         known: None,
     };
     let topic = root.envelope.topic.clone().unwrap_or_default();
-    Ok((Run::new(state, client, submitted, cursor), topic))
+    let run = Run::new(state, client, submitted, cursor);
+    Ok((run.begun_with(&root), topic))
 }
 
 /// Fails unless the client may cancel this flow.

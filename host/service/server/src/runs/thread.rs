@@ -58,7 +58,7 @@ pub(crate) async fn transcript(
             else {
                 continue;
             };
-            let turn = Turn::of(&root);
+            let turn = reader.seen_turn(root.clone());
             let replaced = turn.as_ref().is_some_and(|turn| {
                 let counts = turn.counts(&mut counts_up_to);
                 retold.extend(turn.retold().iter().filter(|_| counts));

@@ -140,6 +140,7 @@ impl Answer {
         flow: FlowId,
     ) -> Result<Self, LedgerError> {
         let mut record = query::gather(ledger, flow)?;
+        client.keep_own_credentials(&mut record);
         let topic = record
             .events
             .first()
@@ -192,12 +193,15 @@ pub(super) fn recorded_events(
     ledger: &Arc<dyn Ledger>,
     client: &Principal,
     flow: FlowId,
-    record: FlowRecord,
+    mut record: FlowRecord,
     progress: &mut FlowProgress,
     mut visit: impl FnMut(&Entry) -> Option<RunEvent>,
 ) -> Result<Vec<(Cursor, RunEvent)>, LedgerError> {
-    let mut events = Vec::new();
-    ledger.each_at(&ledger.positions(&RecordQuery::Flow(flow))?, |entry| {
+    let (mut events, is_own) = (Vec::new(), client.keep_own_credentials(&mut record));
+    ledger.each_at(&ledger.positions(&RecordQuery::Flow(flow))?, |mut entry| {
+        if !is_own {
+            entry.keep_stand_ins();
+        }
         progress.apply(&entry);
         events.extend(progress.take());
         events.extend(visit(&entry).map(|event| (progress.cursor(), event)));
@@ -278,6 +282,10 @@ impl Transcript {
                 answer.is_queued &= is_busy;
                 is_busy |= answer.end.is_none();
                 let parent = turns::line(&all, Some(turn.position)).skip(1).find(is_seen);
+                let root = ledger.window(turn.position, 1)?.pop();
+                let Some(turn) = root.and_then(|root| reader.seen_turn(root)) else {
+                    continue;
+                };
                 transcript.exchanges.push(Exchange {
                     turn,
                     parent: parent.map(|parent| parent.position),

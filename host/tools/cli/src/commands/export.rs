@@ -3,14 +3,17 @@
 use super::verify::check_signed;
 use crate::args::{ExportArgs, Global};
 use crate::exit::{CommandExit, coded, usage};
+use crate::output::print_note;
 use crate::{context, output};
 use anyhow::Context as _;
 use manes_format::flow_file::ProvenFlow;
 use manes_format::ids::LedgerId;
 use manes_format::receipt::{BuildError, Receipt};
 use manes_format::record::{Envelope, RecordKind};
+use manes_format::sealed::{HASH, Sealed};
 use manes_runtime::exported_flow::{self, ExportError};
 use manes_verify::flow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::thread;
 use std::time::Duration;
@@ -50,8 +53,37 @@ pub(crate) async fn export(global: &Global, args: &ExportArgs) -> anyhow::Result
     if let Some(last) = file.records.iter().rfind(is_own) {
         super::witness::note_missing(global, &file.witnessed, last.block.place);
     }
+    note_sealed(&file.records);
     output::bytes(file.to_json().as_bytes());
     Ok(CommandExit::Done)
+}
+
+/// Says which values the file lacks.
+fn note_sealed(receipts: &[Receipt]) {
+    let mut records: BTreeMap<String, BTreeSet<u64>> = BTreeMap::new();
+    for receipt in receipts {
+        let sealed = receipt
+            .body
+            .as_ref()
+            .and_then(|body| Sealed::of(&body.bytes.0));
+        let places = sealed.into_iter().flat_map(|sealed| sealed.places);
+        for place in places.filter(|place| place.name != HASH) {
+            records
+                .entry(place.name)
+                .or_default()
+                .insert(receipt.record.index);
+        }
+    }
+    for (name, indexes) in records {
+        let first = indexes.first().copied().unwrap_or_default();
+        let more = match indexes.len() - 1 {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        print_note!(
+            "the file has stand-ins for sealed credentials: {name} in record {first}{more}"
+        );
+    }
 }
 
 /// Reads and verifies a file that `manes export` wrote.

@@ -6,6 +6,7 @@ use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::{context, render, service};
 use manes_api::{ChangeMemoryRequest, MemoryEntryView};
+use manes_engine::credentials::shown_with;
 use manes_memory::{Entries, MemoryEntry};
 use std::collections::HashSet;
 
@@ -25,8 +26,8 @@ pub(crate) async fn memory(
             limit,
         }) => {
             let found = search(global, &below, &words, limit)?;
-            let view = |(entry, excerpt)| MemoryEntryView {
-                excerpt: Some(excerpt),
+            let view = |(entry, excerpt): (MemoryEntry, _)| MemoryEntryView {
+                excerpt: Some(shown_with(excerpt, &entry.hidden)),
                 ..MemoryEntryView::from(entry)
             };
             let found: Vec<MemoryEntryView> = found.into_iter().map(view).collect();
@@ -42,8 +43,9 @@ pub(crate) async fn memory(
                     "no entry has the key {key:?}; `manes memory` lists the entries"
                 ))
             })?;
+            let entry = MemoryEntryView::from(entry);
             match global.json {
-                true => print_line!("{}", serde_json::to_string(&MemoryEntryView::from(entry))?),
+                true => print_line!("{}", serde_json::to_string(&entry)?),
                 false => print_line!("{}", render::lines(&entry.value)),
             }
         }

@@ -73,7 +73,7 @@ pub(super) async fn write_manifest(
     };
     let draft = Draft::new(name, &entry, &survey, mode, folder);
     let text = draft.text();
-    Manifest::parse(&text, folder).map_err(usage)?;
+    let parsed = Manifest::parse(&text, folder).map_err(usage)?;
     match File::create_new(&global.manifest).and_then(|mut new| new.write_all(text.as_bytes())) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
             if is_proposed && !asks && !global.json {
@@ -123,7 +123,12 @@ pub(super) async fn write_manifest(
     {
         print_note!("{error}");
     }
-    print_note!("check {manifest}, then: manes run {name} \"Hello\"");
+    let user = if parsed.remembers_per_user(name) {
+        " --user ada"
+    } else {
+        ""
+    };
+    print_note!("check {manifest}, then: manes run {name} \"Hello\"{user}");
     Ok(CommandExit::Done)
 }
 

@@ -143,6 +143,7 @@ pub(super) fn table(
         by,
         reason,
         arguments,
+        ..
     } = AnswerBody::decode(answer.body.as_deref());
     let decision = match answer.envelope.status.and_then(AnswerStatus::from_number) {
         Some(AnswerStatus::Approved) => "yes",

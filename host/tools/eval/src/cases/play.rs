@@ -541,9 +541,19 @@ async fn submit(
     let stuck = flows.iter().any(|(_, ended)| !ended);
     let flows = flows
         .iter()
-        .map(|(flow, _)| query::gather(host.ledger(), *flow))
+        .map(|(flow, _)| played(host, *flow))
         .collect::<Result<_, _>>()?;
     Ok((flows, stuck))
+}
+
+/// The records of a flow with their credentials, which the case itself has provided and may expect.
+fn played(
+    host: &Host,
+    flow: manes_format::ids::FlowId,
+) -> Result<FlowRecord, manes_ledger::LedgerError> {
+    let mut record = query::gather(host.ledger(), flow)?;
+    record.open(&manes_engine::credentials::Credentials::default());
+    Ok(record)
 }
 
 /// Like [`submit`], on a real clock. Stops at the first flow that does not end.
@@ -573,7 +583,7 @@ async fn evaluate_events(
             }
             () = tokio::time::sleep(time_max) => unfinished = Some("did not end in time"),
         }
-        flows.push(query::gather(host.ledger(), submitted.flow)?);
+        flows.push(played(host, submitted.flow)?);
         if unfinished.is_some() {
             break;
         }

@@ -70,7 +70,10 @@ pub fn forms(
     flow: FlowId,
     is_lasting: bool,
 ) -> anyhow::Result<(String, Vec<String>)> {
-    let record = query::gather(reader, flow)?;
+    let mut record = query::gather(reader, flow)?;
+    let calls = record.attempts.iter().flat_map(|attempt| &attempt.calls);
+    let has_stand_ins = calls.chain(&record.events).any(|own| own.hidden.is_some());
+    record.keep_stand_ins();
     if record.open {
         return Err(usage(format!(
             "flow {} has not ended yet; see `manes flow {}`",
@@ -84,6 +87,9 @@ pub fn forms(
         .and_then(|event| event.envelope.topic.clone())
         .unwrap_or_default();
     let mut about = format!("flow {}, as it was recorded", flow.short());
+    if has_stand_ins {
+        about += ", with xxxx in the place of its credentials";
+    }
     for ScoreView {
         by, score, reason, ..
     } in query::scores(&record)

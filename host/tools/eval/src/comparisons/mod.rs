@@ -33,6 +33,7 @@ pub use judge::check_judge;
 use crate::HostParts;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use manes_api::{ComparedTurn, FlowSummary, TurnVerdict};
+use manes_engine::credentials::Credentials;
 use manes_format::ids::FlowId;
 use manes_ledger::LedgerReader;
 use manes_policy::likeness::Likeness;
@@ -217,7 +218,9 @@ impl<'a> Comparison<'a> {
         let root = record.events.first().and_then(Turn::of);
         let mut turn = ComparedTurn {
             flow,
-            message: root.as_ref().map(Turn::text).unwrap_or_default(),
+            message: Credentials::default()
+                .shown(&root.as_ref().map(Turn::text).unwrap_or_default())
+                .into_owned(),
             ..ComparedTurn::default()
         };
         let recorded = match self.runner.turn(record) {
@@ -240,6 +243,11 @@ impl<'a> Comparison<'a> {
         turn.before = recorded.outcome();
         turn.verdict = run.verdict(&turn.before);
         (turn.after, turn.actions, turn.stopped) = (run.outcome, run.actions, run.stopped);
+        let again = match self.again {
+            true => Some(self.again(&recorded, &turn).await),
+            false => None,
+        };
+        let mut turn = recorded.credentials.conceal(turn)?;
         // After another action, the answer rests on a result that was recorded for other arguments.
         if let (TurnVerdict::Answered, Some((topic, version)), Some(root)) =
             (turn.verdict, &self.judge, &root)
@@ -249,8 +257,7 @@ impl<'a> Comparison<'a> {
                 judge::verdict(flow, self.runner.ask(version, topic, question).await?);
         }
         let mut again_stopped = None;
-        if self.again {
-            let again = self.again(&recorded, &turn).await;
+        if let Some(again) = again {
             turn.again = Some(again.clone().unwrap_or(TurnVerdict::Unjudged));
             again_stopped = again.err();
         }

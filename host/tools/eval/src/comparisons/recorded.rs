@@ -6,6 +6,7 @@ use crate::exchange::{ExchangeTracker, HttpExchange, NotRepresentable};
 use manes_api::TurnOutcome;
 use manes_engine::abort::AbortReason;
 use manes_engine::content::pictures::Picture;
+use manes_engine::credentials::Credentials;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::interface::find_function;
 use manes_engine::provider::past::SETTINGS;
@@ -35,6 +36,8 @@ const ERASED: &str = "a part of its record was erased";
 pub(super) struct RecordedTurn {
     /// Its records, with only the last attempt of each agent for each event. That attempt repeats what led to earlier writes.
     pub(super) flow: FlowRecord,
+    /// The credentials in these records and in those of its runs.
+    pub(super) credentials: Credentials,
     /// The position and the time at which its first agent began.
     pub(super) began: (u64, u64),
     pub(super) calls: Vec<Taped>,
@@ -109,6 +112,12 @@ impl RecordedTurn {
         components: &Components,
         mut flow: FlowRecord,
     ) -> Result<Self, String> {
+        let credentials = Credentials::default();
+        flow.open(&credentials);
+        let mut calls = flow.attempts.iter().flat_map(|attempt| &attempt.calls);
+        if calls.any(Entry::is_locked) || flow.events.iter().any(Entry::is_locked) {
+            return Err("this machine lacks the key for its sealed credentials".to_owned());
+        }
         let root = flow.events.first().and_then(Turn::of).ok_or(ERASED)?;
         let files = root
             .files(|position| records.window(position, 1))
@@ -124,6 +133,7 @@ impl RecordedTurn {
             });
         let mut turn = Self {
             flow,
+            credentials,
             began,
             files,
             ..Self::default()
@@ -236,7 +246,8 @@ impl RecordedTurn {
             for (question, answer) in &attempt.decided {
                 let asked = QuestionBody::decode(&question.envelope, question.body.as_deref())
                     .ok_or(ERASED)?;
-                if let Some(arguments) = AnswerBody::decode(answer.body.as_deref()).arguments {
+                let decision = AnswerBody::decode(answer.body.as_deref());
+                if let Some(arguments) = decision.restored.or(decision.arguments) {
                     changed
                         .entry(asked.args.clone())
                         .or_insert(serde_json::from_str(&arguments).unwrap_or_default());

@@ -279,6 +279,7 @@ impl<'a, R: Records> TurnRunner<'a, R> {
             envelope: Arc::new(event.envelope(None)),
             leaf: Digest::default(),
             body: Some(event.body().into()),
+            hidden: None,
         });
         self.run(version, &Arc::new(turn), &UsedValues::default())
             .await

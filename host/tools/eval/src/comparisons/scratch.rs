@@ -39,10 +39,17 @@ pub(super) struct Scratch {
     world: Arc<World>,
 }
 
+/// The body of a record with its credentials, as far as this machine has their key. The ledger of a run has another one.
+fn opened(record: &Entry) -> Option<Vec<u8>> {
+    let mut record = record.clone();
+    record.open();
+    record.body.map(Vec::from)
+}
+
 fn with_body(system: &System, envelope: Envelope, of: Option<&Entry>) -> Record {
     Record::new(
         envelope,
-        of.and_then(|entry| Some((system.salt(), entry.body.as_ref()?.to_vec()))),
+        of.and_then(|entry| Some((system.salt(), opened(entry)?))),
         true,
     )
 }
@@ -142,10 +149,9 @@ impl Scratch {
             _ = world.stopped.wait() => {}
             () = tokio::time::sleep(world.options.time_max) => drop(world.stop("it did not end within --timeout")),
         }
-        Ok((
-            query::gather(host.ledger(), receipt.flow)?,
-            UsedValues::read(host.ledger(), receipt.flow)?,
-        ))
+        let mut flow = query::gather(host.ledger(), receipt.flow)?;
+        flow.open(&world.turn.credentials);
+        Ok((flow, UsedValues::read(host.ledger(), receipt.flow)?))
     }
 
     /// Answers as people did then. A new question is reported, and gets a yes, so that the run shows what would follow.
@@ -157,7 +163,7 @@ impl Scratch {
                 .into_iter()
                 .filter_map(|attempt| Some(attempt.question?.asked))
             {
-                let question = QuestionBody::decode(&asked.envelope, asked.body.as_deref())
+                let question = QuestionBody::decode(&asked.envelope, opened(&asked).as_deref())
                     .unwrap_or_default();
                 let decision = self.world.decision(&asked, &Call::question(question));
                 let envelope = Envelope {

@@ -51,13 +51,6 @@ fn text_of<B>(request: &Request<B>) -> Option<(Format, &str)> {
     (text.contains("secret") && !is_ambiguous).then_some((format, text))
 }
 
-/// A credential as it stands in a JSON text, if that differs.
-pub(super) fn escaped(value: &str) -> Option<String> {
-    let quoted = Json::from(value).to_string();
-    let inner = quoted.get(1..quoted.len() - 1)?;
-    (inner != value).then(|| inner.to_owned())
-}
-
 /// The body with `value` in `field`, if that field consists of `reference`. All other bytes stay as they are.
 pub(super) fn with_value<B>(
     request: &Request<B>,

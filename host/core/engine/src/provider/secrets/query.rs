@@ -2,44 +2,9 @@
 
 use super::REFERENCE;
 use http::Uri;
-use std::collections::BTreeSet;
 
 pub(super) fn encoded(value: &str) -> String {
     form_urlencoded::byte_serialize(value.as_bytes()).collect()
-}
-
-/// A credential as it is, and as libraries for addresses and for JSON write it.
-#[must_use]
-pub fn spellings(value: &str) -> BTreeSet<String> {
-    let sent = encoded(value);
-    let lower = |(at, c): (usize, char)| match sent
-        .get(at.saturating_sub(2)..at)
-        .is_some_and(|before| before.contains('%'))
-    {
-        true => c.to_ascii_lowercase(),
-        false => c,
-    };
-    let mut all = BTreeSet::from([
-        sent.char_indices().map(lower).collect(),
-        encoded(&sent),
-        value.to_owned(),
-        sent.clone(),
-    ]);
-    // Encoders differ in these characters.
-    for (one, other) in [
-        ("%7E", "~"),
-        ("%2F", "/"),
-        ("*", "%2A"),
-        ("+", "%20"),
-        ("+", "\\u002B"),
-        ("=", "\\u003d"),
-        ("/", "\\/"),
-    ] {
-        all.extend(Vec::from_iter(
-            all.iter().map(|known: &String| known.replace(one, other)),
-        ));
-    }
-    all
 }
 
 /// A query or a form with `value` in the first field `name` that consists of `reference`. All other bytes stay as they are.
@@ -80,15 +45,5 @@ pub(super) fn check_absent(address: &Uri, secret: &str) -> Result<(), String> {
             "the path refers to the secret {secret}, which can be only in a header, the query or the body"
         )),
         None => Ok(()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn the_spellings_of_common_encoders_are_known() {
-        for echoed in ["Ab%2f47%7e11%3d%2b", "Ab%2F47~11%3D%2B", "Ab\\/47~11=+"] {
-            assert!(super::spellings("Ab/47~11=+").contains(echoed), "{echoed}");
-        }
     }
 }

@@ -148,7 +148,7 @@ impl BaseInstance {
             streams: stdio::OutputStreams::new(
                 &guest.environment,
                 guest.output.clone(),
-                guest.journal.is_replaying(),
+                &guest.journal,
             ),
         }
     }

@@ -3,6 +3,8 @@
 
 use super::{BaseInstance, BaseResource, CallResult, unknown};
 use crate::abort::AbortReason;
+use crate::credentials::Credentials;
+use crate::journal::Journal;
 use crate::limits::{LimitKey, STDERR_TAIL_BYTES};
 use crate::provider::{GuestEnvironment, GuestOutput};
 use manes_format::value::Value;
@@ -29,13 +31,14 @@ pub(super) struct OutputStreams {
     cut: u64,
     /// True in a replay, whose log is read by a person and not by a parser.
     keeps_quotes: bool,
+    credentials: Credentials,
 }
 
 impl OutputStreams {
     pub(super) fn new(
         environment: &GuestEnvironment,
         stderr: GuestOutput,
-        keeps_quotes: bool,
+        journal: &Journal,
     ) -> Self {
         let budget = environment.log_bytes_max;
         Self {
@@ -46,19 +49,22 @@ impl OutputStreams {
             section: environment.section.clone(),
             partial: Vec::new(),
             cut: 0,
-            keeps_quotes,
+            keeps_quotes: journal.is_replaying(),
+            credentials: journal.subject().credentials.clone(),
         }
     }
 
-    /// Text of the guest in a form that cannot control a terminal.
+    /// Text of the guest without its credentials, and in a form that cannot control a terminal.
     pub(super) fn escaped(&self, text: &str) -> impl fmt::Display {
-        fmt::from_fn(move |f| match self.keeps_quotes {
-            true => text.chars().try_for_each(|c| match c {
-                '"' | '\'' | '\\' => write!(f, "{c}"),
-                _ => write!(f, "{}", c.escape_debug()),
-            }),
-            false => write!(f, "{}", text.escape_debug()),
-        })
+        fmt::from_fn(
+            move |f| match (self.keeps_quotes, self.credentials.shown(text)) {
+                (true, text) => text.chars().try_for_each(|c| match c {
+                    '"' | '\'' | '\\' => write!(f, "{c}"),
+                    _ => write!(f, "{}", c.escape_debug()),
+                }),
+                (false, text) => write!(f, "{}", text.escape_debug()),
+            },
+        )
     }
 
     pub(super) fn take_cut(&mut self) -> u64 {

@@ -50,7 +50,7 @@ impl Bucket {
 
     /// The value of a key, and its version. A missing key has the version 0.
     pub(super) async fn get(&self, key: &str) -> Result<(Option<Vec<u8>>, u64), MemoryError> {
-        let found = self.writer.memory.entries().await?.get(&self.entry(key)?)?;
+        let found = self.writer.read(&self.entry(key)?).await?;
         Ok(found.map_or((None, 0), |entry| {
             (Some(decoded(entry.value)), entry.version)
         }))

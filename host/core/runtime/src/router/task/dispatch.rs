@@ -415,7 +415,8 @@ impl Router {
             let run = async {
                 // An old event has to be read from the disk and checked. This counts as computing time
                 // of its agent, and must not delay the router.
-                let read = async move { AttemptTask::read(&**ledger, &order) };
+                let host = &context;
+                let read = async move { AttemptTask::read(host, &order) };
                 let mut task = deployment.compute_time().run(read).await?;
                 if let Some(past) = &context.providers.past {
                     let inputs = past.inputs(&deployment.name, &task.event);

@@ -70,13 +70,11 @@ impl Counterpart {
         route: Route,
         order: AttemptOrder,
     ) -> Result<Box<Self>, ActivationError> {
-        let ledger = &*route.sessions.context.ledger;
-        let (task, last) = (
-            AttemptTask::read(ledger, &order)?,
-            order.work.last_record(ledger)?,
-        );
+        let context = &route.sessions.context;
+        let task = AttemptTask::read(context, &order)?;
+        let last = order.work.last_record(&*context.ledger)?;
         let message = Box::new(TaskMessage::new(&order, &task, last));
-        let counterpart = Self::new(route, order.deployment, &task).await?;
+        let counterpart = Self::new(route, order.deployment, task).await?;
         counterpart
             .route
             .outgoing
@@ -90,11 +88,11 @@ impl Counterpart {
         mut order: AttemptOrder,
         holds: BTreeMap<u64, Hold>,
     ) -> Result<Box<Self>, ActivationError> {
-        // Only a new instance would need them.
-        order.work.calls.clear();
+        // Only a new instance would need them. The calls tell which credentials the attempt has met.
         order.work.writes.clear();
-        let task = AttemptTask::read(&*route.sessions.context.ledger, &order)?;
-        let mut counterpart = Self::new(route, order.deployment, &task).await?;
+        let task = AttemptTask::read(&route.sessions.context, &order)?;
+        let spending = task.shared.spending.clone();
+        let mut counterpart = Self::new(route, order.deployment, task).await?;
         counterpart.has_begun = true;
         for (number, hold) in holds {
             let held = match hold {
@@ -102,10 +100,7 @@ impl Counterpart {
                     call,
                     grant,
                     is_recorded,
-                } => Some(Held::Budget(
-                    call,
-                    task.shared.spending.restore(*grant, is_recorded),
-                )),
+                } => Some(Held::Budget(call, spending.restore(*grant, is_recorded))),
                 Hold::Place(name) => counterpart
                     .gate(&name)
                     .map(|gate| Held::Place(gate.lend_now())),
@@ -118,10 +113,14 @@ impl Counterpart {
     async fn new(
         route: Route,
         deployment: Arc<Deployment>,
-        task: &AttemptTask,
+        mut task: AttemptTask,
     ) -> Result<Box<Self>, ActivationError> {
         let context = &route.sessions.context;
-        let subject = Arc::new(task.subject(&deployment, &task.read_event()?));
+        let (credentials, task) = (task.open()?, &task);
+        let subject = Arc::new(AttemptContext {
+            credentials,
+            ..task.subject(&deployment, &task.read_event()?)
+        });
         let user = activate_user(context, task, &subject.budgets).await?;
         let sharing =
             (!subject.budgets.is_empty()).then(|| subject.shared.spending.share(subject.flow));
@@ -430,6 +429,11 @@ impl Counterpart {
     /// Counts a record for the budgets, and ends what its call holds.
     fn note(&mut self, record: &Record, envelope: Envelope) {
         let (subject, kind) = (&self.subject, envelope.kind());
+        // The leader writes the changes of the memory and the events of tasks, which can repeat the worker's credentials.
+        let keys = self.route.sessions.context.ledger.keyring();
+        if let Some(hidden) = record.body.as_ref().and_then(|(_, body)| keys.hidden(body)) {
+            subject.credentials.learn(&hidden);
+        }
         // An earlier leader may have answered the call that starts a task.
         let is_new_task = match (kind, envelope.task, envelope.activation) {
             (RecordKind::Event, Some(task), Some(owner)) => subject.shared.tasks.with(|tasks| {
@@ -452,6 +456,7 @@ impl Counterpart {
             leaf: record.leaf(),
             envelope: Arc::new(envelope),
             body: None,
+            hidden: None,
         };
         let time_ns = self.route.sessions.context.system.clock.now_ns();
         let complete = |charge| Charge {

@@ -203,6 +203,7 @@ impl LentProviders {
             outcome,
             notes: answer.notes.map(|notes| notes.to_string()),
             cost: answer.cost,
+            credentials: self.subject.credentials.values(),
         }
     }
 

@@ -111,6 +111,10 @@ impl RemoteInstance {
             .0
         {
             Reply::Answer(answer) => {
+                self.journal
+                    .subject()
+                    .credentials
+                    .learn_values(&answer.credentials);
                 let outcome = self.take(answer.outcome, result).await;
                 let (outcome, notes) = match answer
                     .notes

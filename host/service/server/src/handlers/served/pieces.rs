@@ -85,7 +85,9 @@ impl Cursor {
             .strip_prefix(RESPONSE)?
             .strip_prefix('#')?;
         let read = || {
-            let Item::Array(mut args) = Item::decode(&CallBody::of(entry)?.args?).ok()? else {
+            let Item::Array(mut args) =
+                Item::decode(&CallBody::decode(&entry.clear_body()?).ok()?.args?).ok()?
+            else {
                 return None;
             };
             match args.pop()? {

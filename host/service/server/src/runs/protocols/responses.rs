@@ -185,7 +185,11 @@ async fn find(state: &HostState, client: &Principal, id: &str) -> Result<Turn, R
     );
     state
         .ledger
-        .run(move |ledger| Turn::of(&client.find_flow(ledger, &flow)?.1).ok_or_else(missing))
+        .run(move |ledger| {
+            client
+                .seen_turn(client.find_flow(ledger, &flow)?.1)
+                .ok_or_else(missing)
+        })
         .await
 }
 

@@ -156,7 +156,7 @@ fn of_privacy(manifest: &Manifest) -> Vec<Feature<'_>> {
                 .filter(|name| manifest.remembers_per_user(name))
                 .collect(),
             "a client's event without a user is now refused if it can reach this memory or store",
-            "name a user, or write memory = \"shared\" for a role and store = \"agent/store/\" for a program",
+            "name a user, or write memory = \"shared\" for a role; with store = \"agent/store/\", all users of a program share one store instead of their own",
         ),
         (
             topics.into_iter().filter(is_unclear).collect(),

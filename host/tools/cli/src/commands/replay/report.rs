@@ -22,6 +22,7 @@ pub(super) fn print(reports: &[ReplayReport]) {
             .map(|report| finding(report, style)),
     );
     print_once(reports.iter().filter_map(shifted_clocks));
+    print_once(reports.iter().filter_map(stand_ins));
     if !reports.is_empty() && reports.iter().all(|report| report.stopped_before.is_none()) {
         print_summary(reports, style);
         print_once(
@@ -37,6 +38,15 @@ pub(super) fn print(reports: &[ReplayReport]) {
 fn name(report: &ReplayReport) -> String {
     let capability = report.capability.iter().map(|name| format!("/{name}"));
     once(report.agent.clone()).chain(capability).collect()
+}
+
+fn stand_ins(report: &ReplayReport) -> Option<Vec<String>> {
+    report.stand_ins.first()?;
+    Some(vec![format!(
+        "{} has run with stand-ins for sealed credentials ({}), so its fuel is not compared",
+        name(report),
+        render::plain(&report.stand_ins.join(", "))
+    )])
 }
 
 fn shifted_clocks(report: &ReplayReport) -> Option<Vec<String>> {

@@ -1,4 +1,5 @@
-//! Keeps the credentials of a native program's own logins out of the record, and lets them work all the same.
+//! The form in which version 0.6 has recorded the logins of native programs. Its waiting turns continue in this form, and so do
+//! new turns while such a host could take over.
 //!
 //! Before a request is recorded, each credential in it becomes a *stand-in*, which is its hash. The value stays in the attempt's
 //! memory, and returns to the request when that leaves. The tokens in the response are recorded *sealed*, under a key that follows
@@ -7,10 +8,8 @@
 //! Invariant: a stand-in replaces only the whole value of a known field, and that value has no delimiter. So it hides nothing else
 //! from a rule, and a restriction on that field takes it as doubtful.
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use manes_format::ids::{hash, hex, unhex};
 use manes_policy::classifier::STAND_IN;
-use manes_policy::percent;
 use parking_lot::Mutex;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use std::collections::{BTreeSet, HashMap};
@@ -51,10 +50,6 @@ struct Known {
     /// By their stand-ins.
     values: HashMap<String, String>,
     keys: BTreeSet<[u8; 32]>,
-    /// All ways in which a program may write these values.
-    spellings: BTreeSet<String>,
-    /// The values of each request for a token that nobody has compared with the record yet.
-    grants: Vec<Vec<String>>,
 }
 
 impl std::fmt::Debug for Logins {
@@ -90,7 +85,7 @@ impl RequestTexts<'_> {
     }
 
     /// True for a request for a token.
-    pub(crate) fn is_grant(&self) -> bool {
+    fn is_grant(&self) -> bool {
         let is_field = |text: &&String| {
             ["grant_type=", "\"grant_type\""].iter().any(|name| {
                 text.match_indices(name).any(|(at, _)| {
@@ -106,16 +101,6 @@ impl RequestTexts<'_> {
         };
         [&*self.url, &*self.body].iter().any(is_field)
     }
-
-    /// True if it has a credential without a stand-in.
-    pub(crate) fn has_plain_credential(&mut self) -> bool {
-        let mut is_plain = false;
-        self.replace(|value| {
-            is_plain |= !value.starts_with(STAND_IN);
-            None
-        });
-        is_plain
-    }
 }
 
 impl Logins {
@@ -127,11 +112,7 @@ impl Logins {
                 .then(|| self.learn(value))
                 .inspect(|_| values.push(value.to_owned()))
         });
-        let mut known = self.0.lock();
-        known.keys.extend(key_of(&values));
-        if !values.is_empty() && request.is_grant() {
-            known.grants.push(values);
-        }
+        self.0.lock().keys.extend(key_of(&values));
     }
 
     fn learn(&self, value: &str) -> String {
@@ -141,7 +122,6 @@ impl Logins {
         );
         let mut known = self.0.lock();
         known.values.insert(stand_in.clone(), value.to_owned());
-        known.spellings.extend(spellings(value));
         stand_in
     }
 
@@ -187,20 +167,6 @@ impl Logins {
         });
         opened
     }
-
-    /// True if a text contains one of the credentials, so that the record would have it after all.
-    #[must_use]
-    pub fn are_in(&self, text: &str) -> bool {
-        let known = self.0.lock();
-        known.spellings.iter().any(|value| text.contains(value))
-    }
-
-    /// True if the record `shows` all credentials of a new request for a token, and thereby yields the key to its response.
-    pub fn has_open_grant(&self, shows: impl Fn(&str) -> bool) -> bool {
-        let is_shown = |value: &String| spellings(value).any(|text| shows(&text));
-        let grants = std::mem::take(&mut self.0.lock().grants);
-        grants.iter().any(|values| values.iter().all(is_shown))
-    }
 }
 
 impl Seal {
@@ -241,18 +207,6 @@ impl Seal {
             .ok()?;
         String::from_utf8(token.to_vec()).ok()
     }
-}
-
-/// A value as it was sent, without its escapes, and at each position in Base64.
-fn spellings(value: &str) -> impl Iterator<Item = String> + use<> {
-    let plain = value.replace("\\/", "/");
-    let plain = percent::decoded(&plain).unwrap_or(plain);
-    let encoded = [0, 1, 2].map(|start| {
-        let (groups, _) = plain.as_bytes().get(start..)?.as_chunks::<3>();
-        Some(BASE64_STANDARD.encode(groups.as_flattened()))
-    });
-    let all = [value.to_owned(), plain].into_iter();
-    all.chain(encoded.into_iter().flatten())
 }
 
 fn key_of(values: &[String]) -> Option<[u8; 32]> {
@@ -347,7 +301,6 @@ mod tests {
             .map(str::to_owned);
             let (first, mut recorded) = (Logins::default(), sent.clone());
             first.hide(texts(&mut recorded));
-            assert!(!texts(&mut recorded).has_plain_credential());
             let (mut leaving, mut answer) = (recorded.clone(), response.to_owned());
             first
                 .reveal(texts(&mut leaving))
@@ -366,19 +319,6 @@ mod tests {
                 serde_json::json!(response).to_string()
             );
         }
-    }
-
-    #[test]
-    fn a_credential_is_found_in_other_spellings() {
-        let form = "grant_type=refresh_token&refresh_token=1%2F%2Fcanary-0123456789";
-        let logins = Logins::default();
-        logins.hide(texts(&mut ["https://a.test/", "", form].map(str::to_owned)));
-        for before in ["", "a", "ab"] {
-            let kept = format!("{before}1//canary-0123456789 and more");
-            assert!(logins.are_in(&kept) && logins.are_in(&BASE64_STANDARD.encode(&kept)));
-        }
-        assert!(!logins.are_in("canary"));
-        assert!(logins.has_open_grant(|value| value == "1//canary-0123456789"));
     }
 
     #[test]
