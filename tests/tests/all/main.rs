@@ -29,6 +29,7 @@ mod fuzz;
 mod hostile;
 mod http;
 mod languages;
+mod leaks;
 mod limits;
 mod memory;
 mod models;
