@@ -48,7 +48,7 @@ fn a_role_answers_in_a_case_although_a_granted_server_does_not_run() {
         "[[reply]]\ntext = 'Hello.'",
     )
     .unwrap();
-    let case = "[[event]]\ntopic = 'clerk'\ndata = 'Hi'\n[[expect]]\ntopic = 'clerk.done'\ndata = '\"Hello.\"'";
+    let case = "[[event]]\ntopic = 'clerk'\ndata = 'Hi'\n[[expect]]\ntopic = 'clerk.done'\ndata = 'Hello.'";
     Cmd::manes(&desk)
         .arg("test")
         .arg(write_case(&desk, case))

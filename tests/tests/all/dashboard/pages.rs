@@ -163,10 +163,7 @@ fn what_if_shows_the_calls_that_would_change() {
 #[test]
 fn agents_are_shown_with_their_grants_and_failed_events() {
     let desk = Desk::csv();
-    let script = crate::cli::desk::component("script");
-    let doubtful =
-        format!("[agent.other]\ncomponent = {script:?}\nsubscribe = ['other']\npublish = ['a.b']");
-    desk.write_manifest(&(csv_manifest() + &doubtful));
+    desk.write_manifest(&format!("cloudevents = ['a.b']\n{}", csv_manifest()));
     let up = desk.up();
     Cmd::manes(&desk)
         .args(["run", "csv.question", "not JSON"])

@@ -246,8 +246,9 @@ fn a_command_uses_any_leader_and_never_replaces_one() {
     shop.service.token("app --read");
     shop.service.kill(0);
     shop.say(1, "hi").ok();
-    for list in ["agents", "hosts"] {
-        assert!(shop.manes(list).exits(1).stderr.contains("partition 0"));
+    // The list of hosts is complete without a leader.
+    for (list, code) in [("agents", 1), ("hosts", 0)] {
+        assert!(shop.manes(list).exits(code).stderr.contains("partition 0"));
     }
     assert_eq!(shop.column("token list", "name"), ["app"]);
     shop.service.manes(1, "dashboard").ok();
