@@ -97,61 +97,6 @@ pub struct QuestionView {
     pub input: Option<InputView>,
 }
 
-impl QuestionView {
-    /// The arguments of the call, with the values of the JSON object `change`.
-    ///
-    /// # Errors
-    /// The change does not fit the call.
-    pub fn changed_arguments(&self, change: &str) -> Result<String, ChangeError> {
-        let change: serde_json::Value =
-            serde_json::from_str(change).map_err(|_| ChangeError::NoObject)?;
-        let mut arguments = self.arguments.clone();
-        let fields = arguments.as_object_mut().ok_or(ChangeError::Unchangeable)?;
-        for (name, value) in change.as_object().ok_or(ChangeError::NoObject)? {
-            if !fields.contains_key(name) {
-                return Err(ChangeError::Unknown {
-                    name: name.clone(),
-                    known: fields.keys().cloned().collect(),
-                });
-            }
-            fields.insert(name.clone(), value.clone());
-        }
-        Ok(arguments.to_string())
-    }
-}
-
-/// Why a change does not fit the arguments of a call.
-#[derive(Debug)]
-pub enum ChangeError {
-    /// The change is not a JSON object.
-    NoObject,
-    /// The call has no arguments that can be changed.
-    Unchangeable,
-    /// The change names an argument that the call lacks.
-    Unknown {
-        /// That name.
-        name: String,
-        /// The names of its arguments.
-        known: Vec<String>,
-    },
-}
-
-impl std::fmt::Display for ChangeError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::NoObject => f.write_str("--change needs a JSON object, as in '{\"amount\":900}'"),
-            Self::Unchangeable => f.write_str("the arguments of this call cannot be changed"),
-            Self::Unknown { name, known } => write!(
-                f,
-                "the call has no argument {name:?}; its arguments are {}",
-                known.join(", ")
-            ),
-        }
-    }
-}
-
-impl std::error::Error for ChangeError {}
-
 /// A question that a tool asks in the middle of a call.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct InputView {
@@ -220,7 +165,7 @@ pub struct DecisionRequest {
     #[serde(default)]
     #[schemars(with = "Option<String>")]
     pub question: Option<Digest>,
-    /// For an approval: the arguments that replace those of the agent, or the values of a form, as the text of a JSON object.
+    /// For an approval: the changed arguments, or the values of a form, as the text of a JSON object. A signed change contains all arguments.
     #[serde(default)]
     pub arguments: Option<String>,
     /// For an approval or a refusal: the reason. The agent gets the reason of a refusal.

@@ -50,8 +50,8 @@ pub use ledger::{
     KeyView, KeysView, RotateRequest, VerifyRequest,
 };
 pub use letters::{
-    AnswerView, ChangeError, DeadLetter, Decision, DecisionRequest, ForkRequest, InputView,
-    MessageView, PersonSignature, QuestionView, RequeueRequest, RetryRequest, WriteView,
+    AnswerView, DeadLetter, Decision, DecisionRequest, ForkRequest, InputView, MessageView,
+    PersonSignature, QuestionView, RequeueRequest, RetryRequest, WriteView,
 };
 pub use memory::{ChangeMemoryRequest, MemoryEntryView, MemoryQuery};
 pub use quality::{BehaviorView, CaseFile, ScoreRequest, ScoreView, TraitView};

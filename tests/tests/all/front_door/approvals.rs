@@ -41,6 +41,11 @@ fn only_a_token_of_the_group_answers_and_the_ledger_names_it() {
         json!({ "decision": "approve", "by": "eve (token/eve)" }),
     )
     .json(422);
+    for change in [r#"{"ammount":5}"#, r#"{"amount":"5"}"#] {
+        let answer = json!({ "decision": "approve", "arguments": change });
+        let refusal = decide(&lena, letter, answer).json(422);
+        assert!(refusal["message"].as_str().unwrap().contains("amount"));
+    }
     let answer = json!({ "decision": "approve", "by": "Lena Berg", "arguments": "{\"amount\":5}", "wait_ms": 600_000 });
     assert_eq!(
         decide(&lena, letter, answer.clone()).json(200)["outcome"],
@@ -52,7 +57,10 @@ fn only_a_token_of_the_group_answers_and_the_ledger_names_it() {
         stream.collect::<Vec<_>>()[0]["by"],
         "Lena Berg (token/lena)"
     );
-    assert_eq!(shop.calls(), [r#"refund {"amount":5}"#]);
+    assert_eq!(
+        shop.calls(),
+        [r#"refund {"order":"A7 <b>&<!channel>","amount":5}"#]
+    );
     assert_eq!(
         operator.get("/v1/records?kind=answer").json(200)["records"][0]["principal"],
         "token/lena"

@@ -148,9 +148,8 @@ fn a_person_can_change_the_arguments_within_the_rules() {
     );
 
     let id = ask_again(&desk);
-    // The agent gets an error, and asks again.
     let changed = answer(&desk, &id, &["yes", "--change", "{\"amount\":5000}"]);
-    changed.exits(6);
+    changed.refuses(2, &["stays open", "amount"]);
     assert_eq!(payments(&desk), ["NO9386011117947,900"]);
 }
 

@@ -46,6 +46,7 @@ fn a_resource_keeps_its_state_over_approvals_and_no_write_is_repeated() {
             .ends_with("#counter.add")
     );
     std::fs::remove_file(desk.data("a")).unwrap();
+    answer(&desk, r#"yes --change {"n":60.5}"#).refuses(2, &["\"n\"", "stays open"]);
     answer(&desk, r#"yes --change {"n":60}"#).exits(6);
     let results = answer(&desk, "yes").ok().json();
     assert_eq!(

@@ -1,6 +1,7 @@
 //! Goal: a rule does what it appears to say, or Manes reports it. Method: real processes call mocks, which count what arrives.
 
 mod capabilities;
+mod changes;
 mod held;
 mod limits;
 mod mistakes;

@@ -52,7 +52,8 @@ fn restrictions_hold_beside_a_wildcard() {
         run(&desk, json!([{ "order": order, "amount": amount }])).exits(code);
         assert_eq!(shop.calls().len(), 1);
     }
-    answer(&desk, r#"yes --change {"amount":-1}"#).ok();
+    answer(&desk, r#"yes --change {"amount":-1}"#).refuses(2, &["the rules do not allow"]);
+    answer(&desk, "no").ok();
     run(&desk, json!([{ "order": "C", "amount": 60 }])).exits(6);
     answer(&desk, "yes").ok();
     assert_eq!(shop.calls().len(), 2);

@@ -13,7 +13,6 @@ use crate::interface::InterfaceFunction;
 use crate::journal::CallRecord;
 use crate::journal::scope::CallScope;
 use crate::recorded::bodies::{AnswerBody, QuestionBody};
-use crate::recorded::prior_writes::GivenAnswer;
 use manes_format::cbor::Item;
 use manes_format::ids::{Digest, hash};
 use manes_format::record::AnswerStatus;
@@ -22,6 +21,7 @@ use manes_policy::classifier::{CallFacts, Classification, Sending};
 use manes_policy::grants::{Approvers, Decision, answer_time_s, denial_message};
 use manes_policy::marks::CHANGED;
 use serde_json::{Value as Json, json};
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 /// The approval of a call.
@@ -42,6 +42,10 @@ impl CallApproval {
         let mut approval = json!({ "by": self.by });
         if let (Json::Object(approval), Some(arguments)) = (&mut approval, &self.arguments) {
             approval.insert("arguments".to_owned(), arguments.clone());
+            // Notes keep decimals as texts, and a replay may have to make the call again.
+            if Item::from_json(arguments).to_json() != *arguments {
+                approval.insert("exact".to_owned(), arguments.to_string().into());
+            }
         }
         notes.insert("approved".to_owned(), approval);
         Json::Object(notes)
@@ -145,13 +149,14 @@ impl CallPath {
         }
     }
 
-    /// Returns the approval of a call, and replaces its arguments if a person has changed them.
+    /// Returns the approval of a call, and replaces its arguments if a person has changed them. Each group that the rules
+    /// demand for the changed call has to approve exactly that call.
     pub(super) async fn approval(
         &mut self,
         function: &InterfaceFunction,
         call: &CallRecord<'_>,
         (classification, groups): (&Classification, &BTreeSet<String>),
-        key: Digest,
+        mut key: Digest,
         args: &mut Vec<Value>,
     ) -> Result<CallApproval, Refusal> {
         if let CallScope::Capability { .. } = self.scope {
@@ -161,33 +166,77 @@ impl CallPath {
             );
             return Err(Refusal::Deny(AbortReason::Denied(why)));
         }
-        // The groups may have changed since the answer.
-        let answered = self.journal().answer(&key);
-        let answered = answered.filter(|answered| groups.is_subset(&answered.groups));
-        let Some(GivenAnswer { status, answer, .. }) = answered else {
-            let facts = &classification.facts;
-            self.check_user_budgets(call, facts, args).await?;
-            if let Some(why) = self.obstacle_to_waiting(args) {
-                let why = format!(
-                    "{facts} needs an approval, but the agent could not continue after it: {why}"
-                );
-                return Err(Refusal::Deny(AbortReason::Denied(why)));
-            }
-            let arguments = match facts {
-                CallFacts::Tool { arguments, .. } => arguments.clone(),
-                CallFacts::Http { sending, .. } => {
-                    let request = self.whole_request(*sending, args);
-                    // Only the rules of another deployment ask about a request that was not held. The next attempt has those.
-                    let why = "the rules of its agent changed while it ran";
-                    let shown = request.and_then(|request| shown_request(facts, &request));
-                    shown.ok_or_else(|| Refusal::End(AbortReason::Interrupted(why.to_owned())))?
-                }
-                // The facts do not have the messages.
-                _ => named(function, args),
+        let (mut facts, mut groups) = (Cow::Borrowed(&classification.facts), groups.clone());
+        // The people and the groups that have approved the present arguments.
+        let (mut people, mut agreed) = (Vec::<String>::new(), BTreeSet::<String>::new());
+        let mut arguments: Option<Json> = None;
+        loop {
+            // The groups may have changed since the answer.
+            let answered = self.journal().answer(&key);
+            let Some(given) = answered.filter(|given| groups.is_subset(&given.groups)) else {
+                let shown = self.asked_arguments(function, call, &facts, args).await?;
+                let asked = (self.approvers(&groups), None);
+                return Err(self.ask(call, &facts, shown, asked, key).await);
             };
-            let asked = (self.approvers(groups), None);
-            return Err(self.ask(call, facts, arguments, asked, key).await);
-        };
+            let approval = self.approved(&facts, given.status, given.answer)?;
+            if approval.arguments.is_some() && approval.arguments != arguments {
+                arguments = approval.arguments;
+                people.clear();
+                agreed.clear();
+            }
+            people.push(approval.by);
+            agreed.extend(given.groups);
+            let Some(changed) = &arguments else { break };
+            let (call_facts, needed) = self
+                .change(function, &facts, changed, args)
+                .map_err(|why| Refusal::Deny(AbortReason::Denied(why)))?;
+            groups = needed.difference(&agreed).cloned().collect();
+            if groups.is_empty() {
+                break;
+            }
+            facts = Cow::Owned(call_facts);
+            key = Digest(hash("changed", &[&key.0, changed.to_string().as_bytes()]));
+        }
+        let by = people.join(", ");
+        Ok(CallApproval { by, arguments })
+    }
+
+    /// The arguments for a question about a call. Fails if people would be asked in vain.
+    async fn asked_arguments(
+        &mut self,
+        function: &InterfaceFunction,
+        call: &CallRecord<'_>,
+        facts: &CallFacts,
+        args: &[Value],
+    ) -> Result<Json, Refusal> {
+        self.check_user_budgets(call, facts, args).await?;
+        if let Some(why) = self.obstacle_to_waiting(args) {
+            let why = format!(
+                "{facts} needs an approval, but the agent could not continue after it: {why}"
+            );
+            return Err(Refusal::Deny(AbortReason::Denied(why)));
+        }
+        match facts {
+            CallFacts::Tool { arguments, .. } => Ok(arguments.clone()),
+            CallFacts::Http { sending, .. } => {
+                let request = self.whole_request(*sending, args);
+                // Only the rules of another deployment ask about a request that was not held. The next attempt has those.
+                let why = "the rules of its agent changed while it ran";
+                let shown = request.and_then(|request| shown_request(facts, &request));
+                shown.ok_or_else(|| Refusal::End(AbortReason::Interrupted(why.to_owned())))
+            }
+            // The facts do not have the messages.
+            _ => Ok(named(function, args)),
+        }
+    }
+
+    /// The approval in an answer, or else its refusal.
+    fn approved(
+        &self,
+        facts: &CallFacts,
+        status: AnswerStatus,
+        answer: AnswerBody,
+    ) -> Result<CallApproval, Refusal> {
         let AnswerBody {
             by,
             reason,
@@ -195,7 +244,6 @@ impl CallPath {
             restored,
         } = answer;
         let arguments = restored.or(arguments);
-        let facts = &classification.facts;
         let because = |reason: &str| match reason {
             "" => String::new(),
             reason => format!(": {reason}"),
@@ -222,10 +270,6 @@ impl CallPath {
             }
             _ => changed,
         });
-        if let Some(arguments) = &arguments {
-            self.change(function, (facts, groups), arguments, args)
-                .map_err(|why| Refusal::Deny(AbortReason::Denied(why)))?;
-        }
         Ok(CallApproval { by, arguments })
     }
 
@@ -257,14 +301,14 @@ impl CallPath {
         Ok(())
     }
 
-    /// Replaces the arguments of a call. The grants have to allow the new call too, without further groups.
+    /// Replaces the arguments of a call. The grants have to allow the new call too. Returns that call, and the groups that it needs.
     fn change(
         &self,
         function: &InterfaceFunction,
-        (facts, groups): (&CallFacts, &BTreeSet<String>),
+        facts: &CallFacts,
         arguments: &Json,
         args: &mut Vec<Value>,
-    ) -> Result<(), String> {
+    ) -> Result<(CallFacts, BTreeSet<String>), String> {
         let invalid = |why: String| format!("the changed arguments of {facts} are invalid: {why}");
         if !matches!(facts, CallFacts::Tool { .. } | CallFacts::Capability { .. }) {
             return Err(invalid("only tools and capabilities have some".to_owned()));
@@ -276,16 +320,15 @@ impl CallPath {
             args,
         )
         .map_err(invalid)?;
-        let decision = self.decide(&self.classify(function, args));
+        let changed = self.classify(function, args);
+        let mut decision = self.decide(&changed);
+        if let Some(newer) = &self.newer_grants {
+            decision = decision.and(newer.decide(&changed, &self.evidence()));
+        }
         match &decision {
-            Decision::Allow { approvers, .. } => match approvers {
-                Some(needed) if !needed.is_subset(groups) => {
-                    let needed: Vec<&str> = needed.iter().map(String::as_str).collect();
-                    let needed = needed.join(", ");
-                    Err(invalid(format!("they need the approval of {needed}")))
-                }
-                _ => Ok(()),
-            },
+            Decision::Allow { approvers, .. } => {
+                Ok((changed.facts, approvers.clone().unwrap_or_default()))
+            }
             Decision::Deny { .. } => Err(invalid(denial_message(&function.id, &decision))),
         }
     }

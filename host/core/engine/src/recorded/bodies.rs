@@ -1,6 +1,7 @@
 //! The bodies of call records and end records, encoded and decoded side by side.
 
 use crate::content::inquiry::ToolQuestion;
+use crate::legacy;
 use manes_format::cbor::Item;
 use manes_format::cbor::{CborError, CborReader, CborWriter};
 use manes_format::ids::{Digest, EventKey};
@@ -246,7 +247,7 @@ impl QuestionBody {
             ("about", Item::Text(self.about.clone()).to_bytes()),
             ("origins", json(&json!(self.origins))),
             ("approvers", json(&approvers)),
-            ("arguments", json(&self.arguments)),
+            ("arguments", with_floats(&self.arguments).to_bytes()),
         ];
         if let Some(input) = &self.input {
             parts.insert(
@@ -263,7 +264,7 @@ impl QuestionBody {
         let call = CallBody::decode(body?).ok()?;
         let item = Item::decode(body?).ok()?;
         let part = |name: &str| item.get(name).map(Item::to_json).unwrap_or_default();
-        Some(Self {
+        let mut question = Self {
             key: call.key?,
             args: call.args?,
             about: part("about").as_str()?.to_owned(),
@@ -276,7 +277,41 @@ impl QuestionBody {
                 .map(serde_json::from_str)
                 .transpose()
                 .ok()?,
-        })
+        };
+        if let Some((_, written)) = question.tool_call()
+            && let Ok(written) = serde_json::from_str::<Json>(&written)
+        {
+            legacy::restore_decimals(&mut question.arguments, &written);
+        }
+        Some(question)
+    }
+
+    /// The name of the tool and its arguments as the agent has written them, if the call has that form.
+    #[must_use]
+    pub fn tool_call(&self) -> Option<(String, String)> {
+        let Item::Array(args) = Item::decode(&self.args).ok()? else {
+            return None;
+        };
+        let [Item::Text(name), Item::Text(arguments)] = <[Item; 2]>::try_from(args).ok()? else {
+            return None;
+        };
+        Some((name, arguments))
+    }
+}
+
+/// Like [`Item::from_json`], but a decimal stays a number.
+fn with_floats(json: &Json) -> Item {
+    match json {
+        Json::Number(number) if number.is_f64() => {
+            Item::F64(number.as_f64().unwrap_or_default().to_bits())
+        }
+        Json::Array(items) => Item::Array(items.iter().map(with_floats).collect()),
+        Json::Object(fields) => {
+            let fields = fields.iter();
+            let fields = fields.map(|(name, value)| (Item::Text(name.clone()), with_floats(value)));
+            Item::Map(fields.collect())
+        }
+        other => Item::from_json(other),
     }
 }
 
@@ -375,7 +410,8 @@ pub struct AnswerBody {
     pub reason: String,
     /// The arguments that replace those of the agent, as JSON.
     pub arguments: Option<String>,
-    /// These arguments with the credentials for which the people have only seen stand-ins, if there are any.
+    /// These arguments as the call gets them, if that differs: with the credentials for which the people have only seen stand-ins,
+    /// and without the fields that they have cleared and that cannot be null.
     pub restored: Option<String>,
 }
 

@@ -187,7 +187,11 @@ impl ServedCalls {
         }
         let changed = || {
             let notes = CallBody::of(outcome)?.notes?;
-            Some(notes.get("approved")?.get("arguments")?.to_json())
+            let approved = notes.get("approved")?;
+            match approved.get("exact") {
+                Some(exact) => serde_json::from_str(exact.as_text()?).ok(),
+                None => Some(approved.get("arguments")?.to_json()),
+            }
         };
         let inner = children.into_iter().map(|(name, made)| {
             let inner = InnerCalls {

@@ -1,6 +1,6 @@
 //! Lists what an activation has changed outside, for people and for models. It needs no component, so it reads values without their types.
 
-use super::bodies::{AnswerBody, CallBody};
+use super::bodies::{AnswerBody, CallBody, QuestionBody};
 use super::calls::{self, MissingRecord};
 use super::ends::{doubts_error, is_refusal, status_in, was_not_made};
 use super::prior_calls::starts_tasks;
@@ -69,10 +69,34 @@ pub fn of_intent(records: &[Entry], leaf: Digest) -> Option<Write> {
     all.find_map(|(key, write)| (key == wanted).then_some(write))
 }
 
+/// The arguments that people have set, by the key of the call.
+fn changes(records: &[Entry]) -> HashMap<Digest, String> {
+    let (mut calls, mut asked, mut changed) = (HashMap::new(), HashMap::new(), HashMap::new());
+    for entry in records {
+        let envelope = &entry.envelope;
+        if envelope.kind() == RecordKind::Question
+            && let Some(question) = QuestionBody::decode(envelope, entry.body.as_deref())
+            && question.input.is_none()
+            && let Some(key) = CallBody::of(entry).and_then(|body| body.key)
+        {
+            // Only the first question about a call has the key of the call.
+            let key = calls.entry((envelope.call, question.args)).or_insert(key);
+            asked.insert(Some(entry.leaf), *key);
+        } else if envelope.kind() == RecordKind::Answer
+            && envelope.status == Some(AnswerStatus::Approved.number())
+        {
+            let answer = AnswerBody::decode(entry.body.as_deref());
+            let arguments = answer.restored.or(answer.arguments);
+            changed.extend(asked.get(&envelope.cause).copied().zip(arguments));
+        }
+    }
+    changed
+}
+
 fn keyed(records: &[Entry]) -> Result<Vec<(Digest, Write)>, MissingRecord> {
     let mut attempts: BTreeMap<Option<u64>, Vec<Entry>> = BTreeMap::new();
     let mut confirmed = HashSet::new();
-    let (mut asked, mut changed) = (HashMap::new(), HashMap::new());
+    let changed = changes(records);
     for entry in records {
         let envelope = &entry.envelope;
         match envelope.kind() {
@@ -85,14 +109,6 @@ fn keyed(records: &[Entry]) -> Result<Vec<(Digest, Write)>, MissingRecord> {
                     .iter()
                     .find(|intent| Some(intent.leaf) == envelope.cause);
                 confirmed.extend(intent.and_then(|intent| CallBody::of(intent)?.key));
-            }
-            RecordKind::Question => asked.extend(
-                CallBody::of(entry).and_then(|question| Some((Some(entry.leaf), question.key?))),
-            ),
-            RecordKind::Answer => {
-                let answer = AnswerBody::decode(entry.body.as_deref());
-                let arguments = answer.restored.or(answer.arguments);
-                changed.extend(asked.get(&envelope.cause).copied().zip(arguments));
             }
             _ => {}
         }

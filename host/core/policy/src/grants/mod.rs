@@ -19,6 +19,7 @@
 mod apis;
 mod approval;
 mod capability;
+mod change;
 mod conditional;
 mod conditions;
 mod decision;
@@ -53,6 +54,7 @@ pub use approval::{
     may_answer, verdict,
 };
 pub use capability::{CapabilityGrant, CapabilityGrantError, OnUnknown};
+pub use change::{ChangeCheck, with_change};
 pub use conditional::request_url;
 pub use conditions::{ConditionError, Conditions, HOME, WORKSPACE};
 pub use decision::{Decision, NEVER};

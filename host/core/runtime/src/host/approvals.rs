@@ -1,18 +1,17 @@
 //! Answers of people to calls that need an approval.
 
+use super::changes::Parameters;
 use super::{Host, HostError, SubmissionReceipt};
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::query;
 use crate::router::RouterCommand;
-use manes_engine::credentials::{for_approver, has_stand_in};
 use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::ids::{ActivationId, Digest, PublicKey};
 use manes_format::keys::{self, answer_payload};
 use manes_format::record::{AnswerStatus, Envelope, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::grants::{Approvers, Verdict, Vote, may_answer, verdict};
-use serde_json::Value as Json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Time in which an attempt that has just asked ends.
@@ -26,7 +25,7 @@ pub struct ApprovalAnswer {
     pub question: Digest,
     /// Whether the person allows the call.
     pub approves: bool,
-    /// The arguments that replace those of the agent, as the text of a JSON object.
+    /// The changed arguments or the values of a form, as the text of a JSON object. With a signature, it has all arguments.
     pub arguments: Option<String>,
     pub reason: String,
     /// The name that the person has given. A signature names the person instead.
@@ -72,6 +71,10 @@ impl Host {
         answer: ApprovalAnswer,
         principal: &str,
     ) -> Result<SubmissionReceipt, HostError> {
+        let parameters = match answer.arguments {
+            Some(_) => self.parameters().await,
+            None => Parameters::default(),
+        };
         // Answers are recorded one at a time, so that each one sees the earlier ones.
         let _one = self.decisions.lock().await;
         let (work, _) = self.asking(activation).await?;
@@ -84,8 +87,8 @@ impl Host {
         };
         let ledger = &self.context.ledger;
         let attempt = query::gather_activation(ledger, activation)?.attempts.pop();
-        let question = attempt.and_then(|attempt| attempt.question);
-        let question = question.ok_or_else(not_waiting)?;
+        let attempt = attempt.ok_or_else(not_waiting)?;
+        let question = attempt.question.as_ref().ok_or_else(not_waiting)?;
         let asked = &question.asked;
         if asked.leaf != answer.question {
             let why = "this question was answered; `manes answer` lists the open ones";
@@ -94,16 +97,22 @@ impl Host {
         let body = QuestionBody::decode(&asked.envelope, asked.body.as_deref());
         let body = body.ok_or_else(not_waiting)?;
         let people = self.current(body.approvers)?;
-        let arguments = answer.arguments.as_deref();
-        let digest = arguments.map(|text| Digest::of(text.as_bytes()));
-        self.check_answer(&people, asked.leaf, &answer, digest.as_ref())?;
-        if let Some(input) = body.input.filter(|_| answer.approves) {
-            input.filled(arguments).map_err(|why| {
-                HostError::Answer(format!(
-                    "the answer does not fit the question, which stays open: {why}"
-                ))
-            })?;
+        self.check_answer(&people, asked.leaf, &answer)?;
+        let unfit = |why: String| {
+            HostError::Answer(format!(
+                "the answer does not fit the question, which stays open: {why}"
+            ))
+        };
+        let (mut arguments, mut restored) = (answer.arguments, None);
+        if let Some(input) = body.input.as_ref().filter(|_| answer.approves) {
+            input.filled(arguments.as_deref()).map_err(unfit)?;
+        } else if let Some(text) = arguments.as_deref().filter(|_| answer.approves) {
+            let is_signed = answer.signature.is_some();
+            let change = self.checked_change(&parameters, (&attempt, asked), text, is_signed);
+            let change = change.map_err(unfit)?;
+            (arguments, restored) = (Some(change.arguments), change.restored);
         }
+        let digest = arguments.as_ref().map(|text| Digest::of(text.as_bytes()));
 
         let own = Vote {
             key: answer.signature.map(|(key, _)| key),
@@ -123,21 +132,14 @@ impl Host {
         );
         let mut by = BTreeSet::from([person(&people, own.key, &claimed)]);
         if status == AnswerStatus::Approved {
-            let equal = |answer: &&Entry| answer.envelope.arguments == digest;
-            by.extend(question.answers.iter().filter(equal).map(|answer| {
-                let principal = answer.envelope.principal.as_deref();
-                person(&people, answer.envelope.key, principal.unwrap_or_default())
-            }));
+            by.extend(agreeing(&people, &question.answers, own));
         }
         let by: Vec<String> = by.into_iter().collect();
         let body = AnswerBody {
             by: by.join(", "),
-            restored: arguments
-                .map(|changed| with_credentials(asked, changed))
-                .transpose()?
-                .flatten(),
             reason: answer.reason,
-            arguments: answer.arguments,
+            arguments,
+            restored,
         };
         let envelope = Envelope {
             cause: Some(asked.leaf),
@@ -181,11 +183,12 @@ impl Host {
         people: &Approvers,
         question: Digest,
         answer: &ApprovalAnswer,
-        arguments: Option<&Digest>,
     ) -> Result<(), HostError> {
         let refused = |why: String| Err(HostError::Answer(why));
         if let Some((key, signature)) = &answer.signature {
-            let payload = answer_payload(&question, answer.approves, arguments);
+            let arguments = answer.arguments.as_ref();
+            let digest = arguments.map(|text| Digest::of(text.as_bytes()));
+            let payload = answer_payload(&question, answer.approves, digest.as_ref());
             if !keys::verify(key, keys::ANSWER, &payload, signature) {
                 return refused("the signature of the answer is invalid".to_owned());
             }
@@ -224,44 +227,17 @@ impl Host {
     }
 }
 
-/// The `changed` arguments with the credentials of the question, if the person has seen stand-ins for some.
-fn with_credentials(asked: &Entry, changed: &str) -> Result<Option<String>, HostError> {
-    let question = |body: Option<&[u8]>| {
-        QuestionBody::decode(&asked.envelope, body).filter(|body| body.input.is_none())
-    };
-    let (Some(shown), Some(real), Ok(mut changed)) = (
-        question(for_approver(asked).as_deref()),
-        question(asked.clear_body().as_deref()),
-        serde_json::from_str::<Json>(changed),
-    ) else {
-        return Ok(None);
-    };
-    if shown.arguments == real.arguments {
-        return Ok(None);
-    }
-    restore(&mut changed, &shown.arguments, &real.arguments).map_err(|name| {
-        HostError::Answer(format!(
-            "the changed argument {name} still contains the stand-in for a credential; leave that argument as it was, or write the real value"
-        ))
-    })?;
-    Ok(Some(changed.to_string()))
-}
-
-/// Gives each unchanged part its real value. Fails with the name of a changed part that has kept a stand-in.
-fn restore(changed: &mut Json, shown: &Json, real: &Json) -> Result<(), String> {
-    match changed {
-        _ if shown == real => {}
-        _ if changed == shown => changed.clone_from(real),
-        Json::Object(fields) if shown.is_object() => {
-            for (name, field) in fields {
-                let [shown, real] = [shown, real].map(|json| json.get(name).unwrap_or(&Json::Null));
-                restore(field, shown, real).map_err(|_| format!("{name:?}"))?;
-            }
-        }
-        other if has_stand_in(&other.to_string()) => return Err(String::new()),
-        _ => {}
-    }
-    Ok(())
+/// The other people whose last answer was for the same arguments as `own`.
+fn agreeing(people: &Approvers, answers: &[Entry], own: Vote) -> Vec<String> {
+    let last = answers.iter().map(|answer| &answer.envelope);
+    let last = BTreeMap::from_iter(last.map(|answer| (answer.key, answer)));
+    last.into_values()
+        .filter(|answer| answer.arguments == own.arguments)
+        .map(|answer| {
+            let principal = answer.principal.as_deref();
+            person(people, answer.key, principal.unwrap_or_default())
+        })
+        .collect()
 }
 
 fn vote(answer: &Entry) -> Vote {

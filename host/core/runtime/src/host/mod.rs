@@ -2,6 +2,7 @@
 
 mod approvals;
 mod attachments;
+mod changes;
 mod chats;
 pub mod clients;
 pub mod compaction;

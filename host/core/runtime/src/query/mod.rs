@@ -40,7 +40,6 @@ pub use manes_api::{
     DeploymentsView, EventView, FlowSummary, FlowView,
 };
 pub use progress::{Cursor, FlowProgress};
-pub use questions::obstacle_to_change;
 pub use requeue::repeated_by_requeue;
 pub use scores::{score, scores};
 pub use search::FlowSearch;

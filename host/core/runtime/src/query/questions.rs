@@ -1,16 +1,12 @@
 //! Calls that wait until people approve them.
 
-use crate::attempt_record::{AttemptRecord, OpenQuestion};
+use crate::attempt_record::OpenQuestion;
 use manes_api::{AnswerView, DeadLetter, InputView, QuestionView};
 use manes_engine::content::time::rfc3339;
 use manes_engine::credentials::for_approver;
 use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::record::AnswerStatus;
-use manes_format::value::Value;
 use manes_ledger::Entry;
-use manes_policy::classifier::{CallClassifier, TOOLS};
-use manes_policy::function::FunctionId;
-use manes_policy::grants::{Decision, Grants};
 use serde_json::json;
 
 /// The question as people see it, without answers.
@@ -93,33 +89,5 @@ pub(super) fn letter(asked: &Entry) -> DeadLetter {
 pub(super) fn add_answer(letter: &mut DeadLetter, entry: &Entry) {
     if let Some(question) = &mut letter.question {
         question.answers.push(answer(entry));
-    }
-}
-
-/// Why these grants would deny the tool call for which an attempt waits, if a person gave it these arguments. The call path
-/// decides again after the answer, but by then the question is closed.
-#[must_use]
-pub fn obstacle_to_change(
-    attempt: &AttemptRecord,
-    grants: &Grants,
-    arguments: &str,
-) -> Option<String> {
-    let asked = &attempt.question.as_ref()?.asked;
-    let question = QuestionBody::decode(&asked.envelope, asked.body.as_deref())
-        .filter(|question| question.input.is_none())?;
-    let function = FunctionId::parse(asked.envelope.function.as_deref()?)
-        .filter(|function| function.unversioned() == TOOLS)?;
-    let args = [question.about, arguments.to_owned()].map(Value::String);
-    match grants.decide(
-        &CallClassifier::new().classify(&function, &args),
-        &attempt.evidence(),
-    ) {
-        Decision::Deny { action, .. } => Some(format!("the rules do not allow {action}")),
-        Decision::Allow { approvers, .. } => {
-            let group = approvers?
-                .into_iter()
-                .find(|group| !question.approvers.contains_key(group))?;
-            Some(format!("these arguments need the approval of {group}"))
-        }
     }
 }

@@ -3,7 +3,7 @@
 use crate::error::RouteError;
 use crate::handlers::events;
 use crate::json::Json;
-use crate::principal::{DASHBOARD, Principal};
+use crate::principal::Principal;
 use crate::state::{HostState, LedgerState};
 use axum::extract::{Path, State};
 use manes_api::{
@@ -114,41 +114,11 @@ pub(crate) async fn decide(
             if client.token().is_some() {
                 check_groups(&state, &client, activation, &answer).await?;
             }
-            // Programs on the socket rely on the answer being recorded, and on the agent getting the denial.
-            if let Some(arguments) = answer.arguments.clone()
-                && answer.approves
-                && (client.token().is_some() || *client.name == *DASHBOARD)
-            {
-                check_change(&state, activation, arguments).await?;
-            }
             host.answer_question(activation, answer, &client.name)
                 .await?
         }
     };
     events::finish(&state, &client, &receipt, wait_ms).await
-}
-
-/// Refuses changed arguments that the rules would deny, so that the person can correct them.
-async fn check_change(
-    state: &HostState,
-    activation: ActivationId,
-    arguments: String,
-) -> Result<(), RouteError> {
-    let (manifest, catalog) = (state.host.manifest(), state.host.catalog().await);
-    let find = move |ledger: &_| {
-        let attempt = query::gather_activation(ledger, activation)?.attempts.pop();
-        Ok(attempt.and_then(|attempt| {
-            let grants = manifest.with_declared(manifest.grants(attempt.agent())?, &catalog);
-            query::obstacle_to_change(&attempt, &grants, &arguments)
-        }))
-    };
-    match state.ledger.run(find).await? {
-        Some(why) => Err(RouteError::new(
-            ErrorCode::Refused,
-            format!("{why}; the question stays open"),
-        )),
-        None => Ok(()),
-    }
 }
 
 /// Checks that a token answers for the groups of the question.

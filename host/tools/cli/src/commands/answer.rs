@@ -8,13 +8,14 @@ use crate::output::print_line;
 use crate::progress::Progress;
 use crate::{context, paths, render, service};
 use manes_api::{
-    CallView, ChangeError, DeadLetter, Decision, DecisionRequest, InputView, PersonSignature,
-    QuestionView,
+    CallView, DeadLetter, Decision, DecisionRequest, InputView, PersonSignature, QuestionView,
 };
+use manes_engine::content::json_text::inexact_number;
 use manes_format::ids::{Digest, hex};
 use manes_format::keys::{self, answer_payload};
 use manes_ledger::LedgerReader;
 use manes_ledger::keystore::Keystore;
+use manes_policy::grants::with_change;
 use manes_runtime::query;
 use manes_system::disk::RealDisk;
 use serde_json::Value as Json;
@@ -128,13 +129,19 @@ fn form_values(text: &str) -> anyhow::Result<String> {
     }
 }
 
-fn changed(question: &QuestionView, change: &str) -> anyhow::Result<String> {
-    question
-        .changed_arguments(change)
-        .map_err(|error| match error {
-            ChangeError::Unchangeable => error.into(),
-            ChangeError::NoObject | ChangeError::Unknown { .. } => usage(error.to_string()),
-        })
+/// All arguments with the change, because a signature covers all of them. The host checks them.
+fn changed(question: &QuestionView, text: &str) -> anyhow::Result<String> {
+    match (serde_json::from_str(text), inexact_number(text)) {
+        (Ok(change @ Json::Object(_)), None) => {
+            Ok(with_change(&question.arguments, &change).to_string())
+        }
+        (Ok(Json::Object(_)), Some(number)) => Err(usage(format!(
+            "the number {number} would lose digits on its way to the tool"
+        ))),
+        _ => Err(usage(
+            "--change needs a JSON object, as in '{\"amount\":900}'",
+        )),
+    }
 }
 
 /// Signs an answer, if the person on this machine has a key.
@@ -236,10 +243,13 @@ fn show(reader: &LedgerReader, letter: &DeadLetter) -> anyhow::Result<CommandExi
         }
     }
     for answer in &question.answers {
+        let change = answer.arguments.as_ref();
+        let change = change.map(|all| format!(", only with --change '{all}'"));
         print_line!(
-            "approved    by {} at {}",
+            "approved    by {} at {}{}",
             render::plain(&answer.by),
-            answer.time
+            answer.time,
+            render::plain(&change.unwrap_or_default())
         );
     }
     print_line!("until       {}", question.until);

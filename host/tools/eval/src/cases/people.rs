@@ -117,11 +117,7 @@ impl CaseAnswer {
             by: None,
             question: question.leaf,
             approves: decision == Decision::Yes,
-            arguments: self
-                .change
-                .as_ref()
-                .map(|change| question.changed_arguments(&case::text(change)))
-                .transpose()?,
+            arguments: self.change.as_ref().map(case::text),
             reason: self.reason.clone(),
             signature: None,
         };
@@ -175,8 +171,9 @@ pub(super) fn change(
     args: &mut Vec<Value>,
 ) -> anyhow::Result<()> {
     for (question, answer) in decided {
+        let answer = AnswerBody::decode(answer.body.as_deref());
         if question.envelope.call == Some(call.number)
-            && let Some(arguments) = AnswerBody::decode(answer.body.as_deref()).arguments
+            && let Some(arguments) = answer.restored.or(answer.arguments)
         {
             let is_tool = call.function.unversioned() == TOOLS;
             let mut changed = serde_json::from_str(&arguments)?;

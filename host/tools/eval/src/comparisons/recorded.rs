@@ -243,21 +243,26 @@ impl RecordedTurn {
     ) -> Result<BTreeMap<Vec<u8>, Json>, String> {
         let mut changed = BTreeMap::new();
         for (age, attempt) in attempts.enumerate() {
+            // A further group can change a call again.
+            let mut last = BTreeMap::<_, Json>::new();
             for (question, answer) in &attempt.decided {
                 let asked = QuestionBody::decode(&question.envelope, question.body.as_deref())
                     .ok_or(ERASED)?;
                 let decision = AnswerBody::decode(answer.body.as_deref());
-                if let Some(arguments) = decision.restored.or(decision.arguments) {
-                    changed
-                        .entry(asked.args.clone())
-                        .or_insert(serde_json::from_str(&arguments).unwrap_or_default());
-                }
                 let number = question.envelope.call.unwrap_or_default();
+                let arguments = decision.restored.or(decision.arguments);
+                if let Some(arguments) = arguments.filter(|_| asked.input.is_none()) {
+                    let arguments = serde_json::from_str(&arguments).unwrap_or_default();
+                    last.insert((number, asked.args.clone()), arguments);
+                }
                 self.calls.push(self.taped(
                     Call::question(asked),
                     number,
                     Recorded::Answer(answer.clone(), age == 0),
                 ));
+            }
+            for ((_, args), arguments) in last {
+                changed.entry(args).or_insert(arguments);
             }
         }
         Ok(changed)
