@@ -109,7 +109,7 @@ class Staff:
         """Answers from the shop's books. Any other question stays open, and the judge reports it."""
         if self.has_met_new_code(letter):
             self.counts["given up after new code"] += 1
-            await self.post(f"/v1/decisions/{letter['activation']}", decision="give-up")
+            await self.post(f"/v1/decisions/{letter['activation']}", decision="give-up", question=letter["id"])
             self.order(letter).given_up.add(letter["flow"])
         elif unknown:
             answer = "done" if self.is_booked(letter, unknown) else "repeat"
@@ -140,4 +140,4 @@ class OldStaff(Staff):
             self.counts["requeued letters"] += await self.post(f"{path}/requeue", repeat_writes=True)
 
     async def resolve(self, letter: Letter, _unknown: set[str]) -> None:
-        await self.post(f"/v1/decisions/{letter['activation']}", decision="give-up")
+        await self.post(f"/v1/decisions/{letter['activation']}", decision="give-up", question=letter["id"])

@@ -368,6 +368,7 @@ async fn a_question_about_an_unknown_write_survives_restarts() -> Result<()> {
         .host
         .answer(
             manes_format::ids::ActivationId([7; 32]),
+            manes_format::ids::Digest([7; 32]),
             manes_format::record::AnswerStatus::GiveUp,
             "client/tests",
         )
@@ -394,7 +395,7 @@ async fn a_question_about_an_unknown_write_survives_restarts() -> Result<()> {
     let view = host.host.agents().await?;
     ensure!(view[0].asking == 1 && view[0].parked == 1, "{view:?}");
     host.host
-        .answer(id, AnswerStatus::Repeat, "client/tests")
+        .answer(id, questions[0].id, AnswerStatus::Repeat, "client/tests")
         .await?;
     server.wait_for_requests(2).await?;
     let keys = server.keys();
@@ -404,7 +405,7 @@ async fn a_question_about_an_unknown_write_survives_restarts() -> Result<()> {
     );
     let second_answer = host
         .host
-        .answer(id, AnswerStatus::Repeat, "client/tests")
+        .answer(id, questions[0].id, AnswerStatus::Repeat, "client/tests")
         .await;
     ensure!(
         matches!(second_answer, Err(HostError::NotWaiting { .. })),
@@ -429,10 +430,15 @@ async fn a_question_about_an_unknown_write_survives_restarts() -> Result<()> {
         posts(&server) == 2,
         "the request was repeated without an answer"
     );
+    let late = last_host
+        .host
+        .answer(id, questions[0].id, AnswerStatus::Repeat, "client/tests");
+    ensure!(matches!(late.await, Err(HostError::Answer(_))));
+    let second = query::waiting_for_answer(&last_host.ledger)?[0].id;
     // With this answer the activation becomes a dead letter, and its flow ends.
     last_host
         .host
-        .answer(id, AnswerStatus::GiveUp, "client/tests")
+        .answer(id, second, AnswerStatus::GiveUp, "client/tests")
         .await?;
     let flow = last_host.wait_for_end(&submitted).await?;
     ensure!(flow.status == "failed", "{}", view::describe(&flow));

@@ -194,8 +194,13 @@ impl Office {
                 .iter()
                 .filter(|_| goes_on)
             {
-                host.answer(letter.activation, AnswerStatus::Repeat, "client/test")
-                    .await?;
+                host.answer(
+                    letter.activation,
+                    letter.id,
+                    AnswerStatus::Repeat,
+                    "client/test",
+                )
+                .await?;
             }
             let submission = Submission {
                 submitter: "client/test".into(),

@@ -1,6 +1,6 @@
 //! Dead letters, and activations that wait for an answer of people.
 
-use manes_format::ids::{ActivationId, Digest, FlowId, PublicKey};
+use manes_format::ids::{ActivationId, Digest, FlowId, PublicKey, hash};
 use manes_policy::stack::Frame;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -56,6 +56,20 @@ pub struct DeadLetter {
     /// The messages around the request for which the activation waits, the oldest first.
     #[serde(default)]
     pub conversation: Vec<MessageView>,
+}
+
+impl DeadLetter {
+    /// The id of a question about a write with an unknown outcome. `number` counts such questions of the activation, from 1.
+    #[must_use]
+    pub fn id_of_decision(activation: ActivationId, number: usize) -> Digest {
+        match number {
+            0 | 1 => Digest(activation.0),
+            _ => Digest(hash(
+                "decision",
+                &[&activation.0, number.to_string().as_bytes()],
+            )),
+        }
+    }
 }
 
 /// A call that changes something outside.
@@ -161,7 +175,7 @@ pub struct RequeueRequest {
 pub struct DecisionRequest {
     /// The decision.
     pub decision: Decision,
-    /// For an approval or a refusal: the `leaf` of the question, from `GET /v1/decisions`.
+    /// The `id` of the question, from `GET /v1/decisions`. It is optional for the first question of an activation about an unknown outcome.
     #[serde(default)]
     #[schemars(with = "Option<String>")]
     pub question: Option<Digest>,

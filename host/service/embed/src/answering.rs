@@ -26,7 +26,7 @@ impl Host {
     /// # Errors
     /// The question is not open, the answer is of the other kind, or the rule names a group whose people sign their answers.
     pub async fn answer(&self, question: &str, answer: Answer) -> Result<(), Error> {
-        // Otherwise a repeated answer could decide the next question of the same activation.
+        // Of two equal answers, the second one finds its question closed.
         let _one = self.answering.lock().await;
         let letters = self.read(|ledger| Ok(query::waiting_for_answer(ledger)?));
         let mut letters = letters.await?.into_iter();
@@ -46,7 +46,9 @@ impl Host {
             }
             None => APPLICATION.to_owned(),
         };
-        let answered = self.host.answer(letter.activation, status, &principal);
+        let answered = self
+            .host
+            .answer(letter.activation, letter.id, status, &principal);
         answered.await.map(drop).map_err(Error::of)
     }
 

@@ -55,7 +55,7 @@ impl Question {
         })
     }
 
-    /// All questions of an activation about its writes have the same letter, so the record tells them apart.
+    /// The id that applications keep across restarts.
     pub(crate) fn id_of(letter: &DeadLetter) -> String {
         format!("{}-{}", letter.id, letter.record)
     }

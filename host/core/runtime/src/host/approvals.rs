@@ -18,6 +18,9 @@ use std::time::Duration;
 const PARKING_TIME_MAX: Duration = Duration::from_secs(5);
 const PARKING_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
+/// Why an answer is refused if its activation has gone on to another question.
+pub(super) const ANSWERED: &str = "this question was answered; `manes answer` lists the open ones";
+
 /// The answer of a person to a question.
 #[derive(Debug, Clone)]
 pub struct ApprovalAnswer {
@@ -91,8 +94,7 @@ impl Host {
         let question = attempt.question.as_ref().ok_or_else(not_waiting)?;
         let asked = &question.asked;
         if asked.leaf != answer.question {
-            let why = "this question was answered; `manes answer` lists the open ones";
-            return Err(HostError::Answer(why.to_owned()));
+            return Err(HostError::Answer(ANSWERED.to_owned()));
         }
         let body = QuestionBody::decode(&asked.envelope, asked.body.as_deref());
         let body = body.ok_or_else(not_waiting)?;

@@ -1,6 +1,7 @@
 //! Operator commands of a running host, except submitting events. Each command is recorded first.
 //! The router acts on the record.
 
+use super::approvals::ANSWERED;
 use super::{Host, HostError, SubmissionReceipt};
 use crate::activation::forked::ForkRecords;
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
@@ -179,22 +180,29 @@ impl Host {
         Record::new(envelope, None, true)
     }
 
-    /// Decides about a write with an unknown outcome: it is repeated, confirmed or given up.
+    /// Decides about a write with an unknown outcome: it is repeated, confirmed or given up. `question` is the id of its letter.
     ///
     /// # Errors
-    /// The activation does not wait for an answer.
+    /// The activation does not wait for an answer to that question.
     pub async fn answer(
         &self,
         activation: ActivationId,
+        question: Digest,
         status: AnswerStatus,
         principal: &str,
     ) -> Result<SubmissionReceipt, HostError> {
+        let _one = self.decisions.lock().await;
         let (work, about) = self.asking(activation).await?;
         if let ActivationPhase::WaitsForApproval { .. } = work.phase {
             return Err(HostError::OtherAnswer {
                 activation,
                 possible: "`yes` and `no`",
             });
+        }
+        let (_, waiting) = query::dead_letters_of(&self.context.ledger, work.flow)?;
+        let open = waiting.iter().find(|open| open.activation == activation);
+        if open.ok_or(HostError::NotWaiting { activation })?.id != question {
+            return Err(HostError::Answer(ANSWERED.to_owned()));
         }
         let has_plain_result = |write: &Entry| {
             let function = write.envelope.function.as_deref().unwrap_or_default();

@@ -206,13 +206,19 @@ fn details(
             }
         })?;
     }
-    for (_, letter) in dead
-        .values_mut()
-        .chain(waiting.values_mut())
-        .filter(|(_, letter)| letter.question.is_none())
-    {
+    let all = dead.values_mut().map(|(_, letter)| (letter, false));
+    let all = all.chain(waiting.values_mut().map(|(_, letter)| (letter, true)));
+    for (letter, is_waiting) in all.filter(|(letter, _)| letter.question.is_none()) {
         // The bodies of an open letter are erased only together with the letter.
         let own = records_of(records, letter.flow, letter.activation)?;
+        if is_waiting {
+            let asks = |record: &&Record| {
+                let state = ActivationState::after(&record.envelope);
+                record.index <= letter.record && state == Some(ActivationState::WaitsForDecision)
+            };
+            let number = own.iter().filter(asks).count();
+            letter.id = DeadLetter::id_of_decision(letter.activation, number);
+        }
         let mut made = writes_before_requeue(records, &own)?;
         made.extend(writes::of_or_possible(&own));
         letter

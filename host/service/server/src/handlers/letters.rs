@@ -96,7 +96,10 @@ pub(crate) async fn decide(
                 Decision::Done => AnswerStatus::Confirmed,
                 _ => AnswerStatus::Repeat,
             };
-            host.answer(activation, status, &client.name).await?
+            let first = DeadLetter::id_of_decision(activation, 1);
+            let question = request.question.unwrap_or(first);
+            host.answer(activation, question, status, &client.name)
+                .await?
         }
         Decision::Approve | Decision::Refuse => {
             let question = request.question.ok_or_else(|| {

@@ -1,6 +1,6 @@
 //! The reasons why a flow has not ended, as text for people.
 
-use manes_api::{ActivationView, FlowView, QuestionView};
+use manes_api::{ActivationView, DeadLetter, FlowView, QuestionView};
 use manes_runtime::host::{Host, HostError};
 
 /// The agents that can keep a flow from ending, with the reason.
@@ -61,9 +61,15 @@ fn last_attempts(flow: &FlowView) -> impl Iterator<Item = &ActivationView> {
 
 /// The activations of a flow that wait for people, with the reason.
 pub(crate) fn answers(flow: &FlowView) -> impl Iterator<Item = String> {
-    last_attempts(flow).filter_map(|a| {
-        let question = a.question.as_ref().map(|question| question.leaf.short());
-        let id = question.unwrap_or_else(|| a.activation.short());
+    last_attempts(flow).filter_map(move |a| {
+        let asks = |b: &&ActivationView| b.activation == a.activation && b.next_step == "question";
+        let id = match &a.question {
+            Some(question) => question.leaf.short(),
+            None => {
+                let number = flow.activations.iter().filter(asks).count();
+                DeadLetter::id_of_decision(a.activation, number).short()
+            }
+        };
         let why = match &a.question {
             Some(QuestionView {
                 about,

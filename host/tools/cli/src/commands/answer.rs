@@ -85,7 +85,7 @@ fn request(
     if letter.question.is_none() && matches!(choice, AnswerChoice::Yes | AnswerChoice::No) {
         return Err(usage(format!(
             "this question is not about an approval; `manes answer {}` shows its possible answers",
-            letter.activation.short()
+            letter.id.short()
         )));
     }
     if args.change.is_some() && choice != AnswerChoice::Yes {
@@ -112,7 +112,7 @@ fn request(
     };
     Ok(DecisionRequest {
         decision,
-        question: letter.question.as_ref().map(|question| question.leaf),
+        question: Some(letter.id),
         arguments,
         reason: args.reason.clone().unwrap_or_default(),
         by: None,
