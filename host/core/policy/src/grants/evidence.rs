@@ -6,6 +6,7 @@
 
 use super::conditional::request_url;
 use super::conditions::text_of;
+use super::legacy::Edition;
 use crate::classifier::request_facts;
 use crate::marks::DECLINED;
 use crate::topic::{Pattern, Topic};
@@ -22,6 +23,9 @@ const CODE_CHARS_MIN: usize = 10;
 const CODE_CHARS_MAX: usize = 40;
 /// Characters that join the parts of a name, such as an address. `a@b.com` is not a part of `x.a@b.com`.
 const JOINERS: [char; 5] = ['.', '-', '_', '+', '@'];
+
+/// A number is also found with zeros at its end, up to this number of decimal places.
+const PLACES_MAX: usize = 6;
 
 /// Number of arguments whose origin is shown.
 const ORIGINS_MAX: usize = 100;
@@ -82,6 +86,7 @@ pub struct Evidence {
     /// All texts of the event.
     event_text: SearchText,
     calls: Vec<ToolCall>,
+    edition: Edition,
 }
 
 /// A text with its normal form, which is computed only once.
@@ -129,23 +134,52 @@ pub(super) struct SourceText<'a> {
     /// The calls of tools up to this answer. A tool can repeat their arguments, which proves nothing.
     calls: &'a [ToolCall],
     spelling: Spelling,
+    edition: Edition,
 }
 
 /// Whether a value comes from one of these sources.
 pub(super) fn come_from(value: &Json, sources: &[SourceText<'_>]) -> bool {
-    let value = text_of(value);
+    let Some(source) = sources.first() else {
+        return false;
+    };
+    let forms = forms(value, source.edition);
     let found = sources
         .iter()
-        .filter(|source| occurs(&value, &source.text, source.spelling));
+        .filter(|source| any_occurs(&forms, &source.text, source.spelling));
     // If the agent had given the value to a tool before the first answer, then also before the others.
     let first = found.min_by_key(|source| source.calls.len());
-    first.is_some_and(|first| !is_given(&value, first.calls, first.spelling))
+    first.is_some_and(|first| !is_given(&forms, first.calls, first.spelling))
 }
 
 /// Whether a value occurs in the arguments of one of these calls.
-fn is_given(value: &str, calls: &[ToolCall], spelling: Spelling) -> bool {
+fn is_given(forms: &[String], calls: &[ToolCall], spelling: Spelling) -> bool {
     let mut calls = calls.iter();
-    calls.any(|call| occurs(value, call.arguments.spelled(spelling), spelling))
+    calls.any(|call| any_occurs(forms, call.arguments.spelled(spelling), spelling))
+}
+
+fn any_occurs(forms: &[String], text: &str, spelling: Spelling) -> bool {
+    forms.iter().any(|form| occurs(form, text, spelling))
+}
+
+/// The ways to write a value. Only a number has several, because a text such as `1.10` may be a version.
+fn forms(value: &Json, edition: Edition) -> Vec<String> {
+    let text = text_of(value);
+    if !value.is_number() || edition == Edition::Before0_7 || text.contains(['e', 'E']) {
+        return vec![text];
+    }
+    let (whole, fraction) = text.split_once('.').unwrap_or((text.as_str(), ""));
+    let fraction = fraction.trim_end_matches('0');
+    // In many countries, 12.500 is twelve thousand five hundred.
+    let digits = whole.trim_start_matches('-');
+    let may_be_thousands = digits.len() <= 3 && digits != "0";
+    let longer = (fraction.len() + 1..=PLACES_MAX)
+        .filter(|places| *places != 3 || !may_be_thousands)
+        .map(|places| format!("{whole}.{fraction:0<places$}"));
+    let shortest = match fraction {
+        "" => whole.to_owned(),
+        _ => format!("{whole}.{fraction}"),
+    };
+    std::iter::once(shortest).chain(longer).collect()
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -168,6 +202,18 @@ impl Evidence {
             event_text: SearchText::of(&event),
             event,
             calls: Vec::new(),
+            edition: Edition::Current,
+        }
+    }
+
+    /// The same texts, in which values are found as they were in that edition.
+    pub(super) fn in_edition(&self, edition: Edition) -> Cow<'_, Self> {
+        match self.edition == edition {
+            true => Cow::Borrowed(self),
+            false => Cow::Owned(Self {
+                edition,
+                ..self.clone()
+            }),
         }
     }
 
@@ -218,6 +264,7 @@ impl Evidence {
             event: self.event.clone(),
             event_text: self.event_text.clone(),
             calls: earlier.cloned().collect(),
+            edition: self.edition,
         }
     }
 
@@ -234,6 +281,7 @@ impl Evidence {
                     text: self.event_text.spelled(spelling).into(),
                     calls: &[],
                     spelling,
+                    edition: self.edition,
                 }),
                 EvidenceSource::Event(path) => {
                     let mut names = path.iter();
@@ -242,6 +290,7 @@ impl Evidence {
                         text: SearchText::of(field).spelled(spelling).to_owned().into(),
                         calls: &[],
                         spelling,
+                        edition: self.edition,
                     }));
                 }
                 EvidenceSource::Tools(pattern) => {
@@ -251,6 +300,7 @@ impl Evidence {
                         text: call.answer.spelled(spelling).into(),
                         calls: self.calls.get(..count).unwrap_or_default(),
                         spelling,
+                        edition: self.edition,
                     }));
                 }
             }
@@ -267,7 +317,8 @@ impl Evidence {
         collect_values(arguments, String::new(), &mut values);
         let mut origins = BTreeMap::new();
         for (path, value) in values {
-            let is_from_event = occurs(&text_of(value), &self.event_text.normal, Spelling::Loose);
+            let forms = forms(value, self.edition);
+            let is_from_event = any_occurs(&forms, &self.event_text.normal, Spelling::Loose);
             let origin = match is_from_event {
                 true => Some("the event that started the flow".to_owned()),
                 false => self.place_of(value),
@@ -280,12 +331,12 @@ impl Evidence {
 
     /// The answer of a tool from which a value comes, in words.
     pub(super) fn place_of(&self, value: &Json) -> Option<String> {
-        let text = text_of(value);
+        let forms = forms(value, self.edition);
         let mut calls = (1..).zip(&self.calls);
         let (count, call) =
-            calls.find(|(_, call)| occurs(&text, &call.answer.normal, Spelling::Loose))?;
+            calls.find(|(_, call)| any_occurs(&forms, &call.answer.normal, Spelling::Loose))?;
         let calls = self.calls.get(..count).unwrap_or_default();
-        (!is_given(&text, calls, Spelling::Loose))
+        (!is_given(&forms, calls, Spelling::Loose))
             .then(|| format!("the answer of {} (call {})", call.tool, call.call))
     }
 }
@@ -527,6 +578,50 @@ mod tests {
         for (value, is_exact) in [("a.b/C 1", true), ("a.b/c 1", false), ("a.b/C  1", false)] {
             assert_eq!(occurs(value, "(a.b/C 1)", Spelling::Exact), is_exact);
         }
+    }
+
+    #[test]
+    fn an_amount_is_found_with_zeros_at_its_end() {
+        let finds = |value: &Json, event: &str, edition| {
+            let evidence = Evidence::new(event);
+            let evidence = evidence.in_edition(edition);
+            let texts = evidence.texts(&[EvidenceSource::Event(Vec::new())], Spelling::Loose);
+            come_from(value, &texts)
+        };
+        for (value, event) in [
+            (json!(12.5), "pay 12.50 NOK"),
+            (json!(12), "pay $12.00."),
+            (json!(12.0), "pay 12"),
+            (json!(12), r#"{"amount":12.00}"#),
+            (json!(12.5), r#"{"amount":"12.50"}"#),
+            (json!(0.5), "take 0.500 kg"),
+            (json!(1200), "pay 1200.000"),
+            (json!(-3), "book -3.00"),
+        ] {
+            assert!(finds(&value, event, Edition::Current), "{value} in {event}");
+            assert!(!finds(&value, event, Edition::Before0_7), "{value}");
+        }
+        for (value, event) in [
+            (json!(12.5), "pay 12.55"),
+            (json!(12.5), "pay 112.50"),
+            (json!(12.5), "pay 12.500"),
+            (json!(12), "pay 12.000"),
+            (json!(12), "pay 12.05"),
+            (json!(120), "pay 12.00"),
+            (json!(200), "pay 1,200.00"),
+            (json!(12.5), "pay 12.500,00"),
+            (json!(1.1), "install 1.10.2 or v1.10"),
+            (json!("1.1"), "install 1.10"),
+        ] {
+            assert!(
+                !finds(&value, event, Edition::Current),
+                "{value} in {event}"
+            );
+        }
+        let mut echoed = Evidence::default();
+        echoed.add_call(1, "s/echo", &json!(["12.50"]), &json!({ "ok": "12.5" }));
+        let texts = echoed.texts(&[EvidenceSource::Tools("s/*".into())], Spelling::Loose);
+        assert!(!come_from(&json!(12.5), &texts));
     }
 
     #[test]

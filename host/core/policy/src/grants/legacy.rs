@@ -13,6 +13,7 @@ use std::borrow::Cow;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Edition {
     /// A `*` after `=` and `in` stood for any text, a grant without a scheme allowed plain HTTP, and without a user, `user` was a word.
+    /// `from` did not find a number that its source wrote with more or fewer zeros at the end.
     Before0_7,
     /// What the manual describes.
     #[default]

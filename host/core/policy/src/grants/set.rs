@@ -93,7 +93,11 @@ impl Grants {
     /// call.
     #[must_use]
     pub fn decide(&self, classification: &Classification, evidence: &Evidence) -> Decision {
-        self.decide_declared(&classification.facts, evidence)
+        match &classification.facts {
+            // No rule compares such a call, so its evidence needs no copy.
+            facts @ CallFacts::Base => self.decide_declared(facts, evidence),
+            facts => self.decide_declared(facts, &evidence.in_edition(self.edition)),
+        }
     }
 
     /// The restrictions of the agent, and those of the flows whose topics are wanted.
