@@ -178,6 +178,7 @@ impl Deployment {
             imports: self.component.imports.clone(),
             attempt,
             log_bytes_max: usize::try_from(self.limits.log_kib << 10).unwrap_or(usize::MAX),
+            call_bytes_max: usize::try_from(self.limits.call_kib << 10).unwrap_or(usize::MAX),
         }
     }
 

@@ -31,6 +31,8 @@ pub struct GuestEnvironment {
     pub attempt: u32,
     /// The maximum number of bytes that the guest may log.
     pub log_bytes_max: usize,
+    /// The maximum number of bytes in one call of the guest.
+    pub call_bytes_max: usize,
 }
 
 /// A guest during one attempt, as its providers see it.

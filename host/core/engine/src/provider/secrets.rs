@@ -261,19 +261,10 @@ impl SendableSecret {
         name: &str,
         credential: &Checked,
     ) -> Result<bool, String> {
-        let (reference, value) = (
-            format!("{REFERENCE}{name}"),
-            credential.as_deref().unwrap_or_default(),
-        );
-        let parameter = self.query.as_ref();
-        let Some(revealed) =
-            parameter.and_then(|own| query::with_value(request.uri(), own, &reference, value))
-        else {
-            return Ok(false);
-        };
-        credential.as_ref().map_err(String::clone)?;
-        *request.uri_mut() = revealed;
-        Ok(true)
+        let uri = replaced(name, credential, |reference, value| {
+            query::with_value(request.uri(), self.query.as_ref()?, reference, value)
+        })?;
+        Ok(uri.map(|uri| *request.uri_mut() = uri).is_some())
     }
 
     fn put_into_body<B>(
@@ -282,19 +273,11 @@ impl SendableSecret {
         name: &str,
         credential: &Checked,
     ) -> Result<bool, String> {
-        let (reference, value) = (
-            format!("{REFERENCE}{name}"),
-            credential.as_deref().unwrap_or_default(),
-        );
-        let field = self.field.as_ref();
-        let Some(revealed) =
-            field.and_then(|own| body::with_value(&*request, own, &reference, value))
-        else {
-            return Ok(false);
-        };
-        credential.as_ref().map_err(String::clone)?;
-        request.extensions_mut().insert(WholeBody(revealed.into()));
-        Ok(true)
+        let body = replaced(name, credential, |reference, value| {
+            body::with_value(&*request, self.field.as_ref()?, reference, value)
+        })?;
+        let put = |body: String| request.extensions_mut().insert(WholeBody(body.into()));
+        Ok(body.map(put).is_some())
     }
 
     /// Adds an encoded login to `hidden`.
@@ -305,15 +288,13 @@ impl SendableSecret {
         credential: &Checked,
         hidden: &mut Vec<Bytes>,
     ) -> Result<bool, String> {
-        let (reference, mut is_found) = (format!("{REFERENCE}{name}"), false);
+        let mut is_found = false;
         let headers = request.headers_mut().iter_mut();
         for (_, value) in headers.filter(|(own, _)| Some(*own) == self.header.as_ref()) {
-            let Some(revealed) =
-                in_header(value, &reference, credential.as_deref().unwrap_or_default())
-            else {
-                continue;
-            };
-            credential.as_ref().map_err(String::clone)?;
+            let revealed = replaced(name, credential, |reference, real| {
+                in_header(value, reference, real)
+            })?;
+            let Some(revealed) = revealed else { continue };
             let mut header = HeaderValue::from_str(&revealed)
                 .map_err(|_| format!("no header can have the secret {name}"))?;
             header.set_sensitive(true);
@@ -327,6 +308,22 @@ impl SendableSecret {
             is_found = true;
         }
         Ok(is_found)
+    }
+}
+
+/// What `replace` makes of the reference to the secret `name` and of its value. `None` if it finds no reference.
+///
+/// # Errors
+/// It finds one, and the request may not have the credential.
+fn replaced<T>(
+    name: &str,
+    credential: &Checked,
+    replace: impl FnOnce(&str, &str) -> Option<T>,
+) -> Result<Option<T>, String> {
+    let value = credential.as_deref().unwrap_or_default();
+    match (replace(&format!("{REFERENCE}{name}"), value), credential) {
+        (Some(_), Err(why)) => Err(why.clone()),
+        (revealed, _) => Ok(revealed),
     }
 }
 

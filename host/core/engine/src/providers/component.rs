@@ -172,6 +172,7 @@ impl ComponentCapability {
             imports: self.component.imports.clone(),
             attempt: 1,
             log_bytes_max: usize::try_from(self.limits.log_kib << 10).unwrap_or(usize::MAX),
+            call_bytes_max: usize::try_from(self.limits.call_kib << 10).unwrap_or(usize::MAX),
         }
     }
 

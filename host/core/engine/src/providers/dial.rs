@@ -14,8 +14,8 @@ use crate::scheduling::quota::{QuotaShare, Quotas};
 use bytes::{Bytes, BytesMut};
 use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use futures_util::stream;
-use http::HeaderValue;
 use http::header::CONTENT_LENGTH;
+use http::{HeaderMap, HeaderValue};
 use http_body::{Body as _, Frame};
 use http_body_util::Full;
 use http_body_util::{BodyExt as _, StreamBody};
@@ -54,7 +54,13 @@ pub(super) struct Dialler {
     /// The fetch for which the last request of `wasi:http` waits, and whether that request may change something.
     pub(super) fetching: Option<(Fetch, bool)>,
     past: Option<Arc<dyn Past>>,
+    /// The largest body that is collected for a credential.
+    body_bytes_max: usize,
 }
+
+/// An extension of a request with a [`WholeBody`]: the trailers that follow it.
+#[derive(Clone)]
+struct Trailers(HeaderMap);
 
 type Fetch = Shared<BoxFuture<'static, Result<UserTokens, NoCredential>>>;
 
@@ -96,6 +102,7 @@ impl Dialler {
             secrets: guest.host.secrets.clone(),
             fetching: None,
             past: guest.host.past.clone(),
+            body_bytes_max: guest.environment.call_bytes_max,
         }
     }
 
@@ -141,14 +148,7 @@ impl Dialler {
                 .or_insert(value);
         }
         let revealed = self.secrets.reveal(request, &self.grants, tokens);
-        if let Some(WholeBody(body)) = request.extensions_mut().remove::<WholeBody>()
-            && !body.is_empty()
-        {
-            request
-                .headers_mut()
-                .insert(CONTENT_LENGTH, body.len().into());
-            *request.body_mut() = whole(body);
-        }
+        put_whole_body(request);
         revealed
             .inspect_err(|why| tracing::warn!(agent = self.agent, "a request was not sent: {why}"))
     }
@@ -188,7 +188,7 @@ impl Dialler {
         if self.secrets.need_body(&request, &self.grants) {
             let mut dialler = self.clone();
             return Box::new(async move {
-                let request = with_whole_body(request).await?;
+                let request = with_whole_body(request, dialler.body_bytes_max).await?;
                 Box::into_pin(dialler.exchange(request, options)).await
             });
         }
@@ -233,22 +233,65 @@ fn whole(body: Bytes) -> WasiBody {
         .boxed_unsync()
 }
 
+fn with_trailers(body: Bytes, trailers: Option<HeaderMap>) -> WasiBody {
+    let Some(trailers) = trailers else {
+        return whole(body);
+    };
+    let frames = [Frame::data(body), Frame::trailers(trailers)];
+    StreamBody::new(stream::iter(frames.map(Ok::<_, Error>))).boxed_unsync()
+}
+
 /// Waits for the body of a request. A guest that has announced its length may wait for the response before it finishes the body.
+/// HTTP/1.1 has no trailers after such a body.
 async fn with_whole_body(
     request: http::Request<WasiBody>,
+    bytes_max: usize,
 ) -> Result<http::Request<WasiBody>, Error> {
     let (mut head, mut body) = request.into_parts();
     let length = head.headers.get(CONTENT_LENGTH);
     let length = length.and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
-    let mut all = BytesMut::new();
+    let (mut all, mut trailers) = (BytesMut::new(), None);
     while length.is_none_or(|length| all.len() < length)
         && let Some(frame) = body.frame().await
     {
-        all.extend_from_slice(&frame?.into_data().unwrap_or_default());
+        match frame?.into_data() {
+            Ok(data) if all.len() + data.len() > bytes_max => {
+                let why = format!(
+                    "a secret with `field` needs the whole body of this request, which is larger than the limit call_kib = {}; raise that limit",
+                    bytes_max >> 10
+                );
+                let denied = internal_error(NoCredential::Denied(why));
+                return Err(Error::InternalError(Some(denied)));
+            }
+            Ok(data) => all.extend_from_slice(&data),
+            Err(frame) => trailers = frame.into_trailers().ok(),
+        }
     }
     let all = all.freeze();
     head.extensions.insert(WholeBody(all.clone()));
-    Ok(http::Request::from_parts(head, whole(all)))
+    if let Some(trailers) = trailers.clone() {
+        head.extensions.insert(Trailers(trailers));
+    }
+    Ok(http::Request::from_parts(
+        head,
+        with_trailers(all, trailers),
+    ))
+}
+
+/// Makes the [`WholeBody`] of a request its body, because a credential may have changed it.
+fn put_whole_body(request: &mut http::Request<WasiBody>) {
+    let trailers = request.extensions_mut().remove::<Trailers>();
+    if let Some(WholeBody(body)) = request.extensions_mut().remove::<WholeBody>()
+        && !body.is_empty()
+    {
+        // Only a body without a length is sent in chunks, which trailers can follow.
+        if trailers.is_none() || request.headers().contains_key(CONTENT_LENGTH) {
+            request
+                .headers_mut()
+                .insert(CONTENT_LENGTH, body.len().into());
+        }
+        *request.body_mut() = with_trailers(body, trailers.map(|trailers| trailers.0));
+    }
 }
 
 /// The response in a result of `http-calls`.
@@ -293,8 +336,11 @@ impl WasiHttpHooks for Dialler {
             let mut real = self.clone();
             return Box::new(async move {
                 let (head, body) = request.into_parts();
-                let body = body.collect().await?.to_bytes();
-                let request = http::Request::from_parts(head, whole(body.clone()));
+                let collected = body.collect().await?;
+                let trailers = collected.trailers().cloned();
+                let body = collected.to_bytes();
+                let request =
+                    http::Request::from_parts(head, with_trailers(body.clone(), trailers));
                 let method = writes_by(&request, &body);
                 let method = method.unwrap_or_else(|| request.method().to_string());
                 let address = request.uri().to_string();
@@ -432,4 +478,43 @@ async fn send(
         response.map(|body| body.map_err(Error::from).boxed_unsync()),
         wait,
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn request(trailers: Option<HeaderMap>) -> http::Request<WasiBody> {
+        http::Request::new(with_trailers(Bytes::from(vec![b'a'; 2048]), trailers))
+    }
+
+    #[tokio::test]
+    async fn a_body_that_gets_a_credential_keeps_its_trailers() {
+        let mut sum = HeaderMap::new();
+        sum.insert("x-sum", HeaderValue::from_static("7"));
+        for trailers in [Some(sum), None] {
+            let held = with_whole_body(request(trailers.clone()), 2048).await;
+            let mut held = held.unwrap();
+            held.extensions_mut()
+                .insert(WholeBody(Bytes::from_static(b"revealed")));
+            put_whole_body(&mut held);
+            let length = held.headers().get(CONTENT_LENGTH).cloned();
+            assert_eq!(
+                length,
+                trailers.is_none().then(|| HeaderValue::from(8_usize))
+            );
+            let sent = held.into_body().collect().await.unwrap();
+            assert_eq!(sent.trailers(), trailers.as_ref());
+            assert_eq!(sent.to_bytes(), "revealed");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_body_over_the_limit_is_not_collected() {
+        let refused = with_whole_body(request(None), 1024).await;
+        let Err(Error::InternalError(Some(why))) = refused else {
+            panic!("the body was collected");
+        };
+        assert!(why.contains("call_kib = 1;"), "{why}");
+    }
 }
