@@ -63,9 +63,12 @@ pub trait ToolServer: Send + Sync + 'static {
 /// Time between two reports that a call is still running. Without them, some clients cancel long calls.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A trait object, so that only this crate compiles the library's server.
+/// The library cancels the open calls of a closed connection just before it reports the connection as closed.
+const CLOSING: Duration = Duration::from_millis(50);
+
+/// A trait object, so that only this crate compiles the library's server. The flag is true if only a notification cancels a call.
 #[derive(Clone)]
-struct Handler(Arc<dyn ToolServer>);
+struct Handler(Arc<dyn ToolServer>, bool);
 
 /// Tells the client every second that a call is running, if it has asked for that.
 async fn report_progress(context: &RequestContext<RoleServer>) {
@@ -110,7 +113,15 @@ impl ServerHandler for Handler {
             return Err(ErrorData::invalid_params(message, None));
         }
         let arguments = Json::Object(request.arguments.unwrap_or_default());
-        let cancelled = Box::pin(context.ct.cancelled());
+        let cancelled = Box::pin(async {
+            context.ct.cancelled().await;
+            if self.1 {
+                sleep(CLOSING).await;
+                if context.peer.is_transport_closed() {
+                    pending::<()>().await;
+                }
+            }
+        });
         let progress = async {
             report_progress(&context).await;
             pending().await
@@ -134,7 +145,7 @@ impl ServerHandler for Handler {
 pub fn serve(server: Arc<dyn ToolServer>) -> BoxFuture<'static, Result<(), String>> {
     Box::pin(async move {
         let pipes = (tokio::io::stdin(), tokio::io::stdout());
-        let running = Handler(server).serve(pipes).await;
+        let running = Handler(server, true).serve(pipes).await;
         let running = running.map_err(|error| format!("the client does not speak MCP: {error}"))?;
         let ended = running.waiting().await;
         ended.map(drop).map_err(|error| error.to_string())
@@ -151,7 +162,7 @@ pub fn serve_http(
     let config = StreamableHttpServerConfig::default()
         .with_legacy_session_mode(false)
         .disable_allowed_hosts();
-    let handler = move || Ok(Handler(server.clone()));
+    let handler = move || Ok(Handler(server.clone(), false));
     let service =
         StreamableHttpService::new(handler, Arc::new(NeverSessionManager::default()), config);
     Box::pin(async move { service.handle(request.map(Full::new)).await })

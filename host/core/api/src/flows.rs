@@ -352,6 +352,15 @@ pub struct FlowQuery {
     pub calls: Option<bool>,
 }
 
+/// How to cancel a flow.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct CancelQuery {
+    /// False to leave the steps of its workflows in place, which needs `--operate`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub undo: Option<bool>,
+}
+
 /// A part of a model's answer that has just arrived. People see it before the agent gets the whole answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TextChunk {

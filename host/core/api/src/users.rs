@@ -1,5 +1,6 @@
 //! Users.
 
+use crate::WriteView;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +24,9 @@ pub struct ForgetReply {
     pub flows: u64,
     /// Number of these flows that had not ended.
     pub open_flows: u64,
+    /// The writes of the open flows. Nothing undoes them.
+    #[serde(default)]
+    pub effects: Vec<WriteView>,
     /// Number of dead letters.
     pub dead_letters: u64,
     /// Number of activations that waited for people.

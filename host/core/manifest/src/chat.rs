@@ -22,7 +22,7 @@ pub struct ChatSection {
     pub show_state: Vec<String>,
     /// True if a new message in a thread cancels the same client's earlier turn that waits for an approval.
     pub withdraw: bool,
-    /// True if closing the stream of a chat token's new turn cancels it, even if the client could resume that stream.
+    /// True if closing the stream of a chat token's new turn can cancel it, even if the client could resume that stream.
     pub cancel_on_close: bool,
 }
 

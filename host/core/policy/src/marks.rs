@@ -14,6 +14,8 @@ pub const CONFIRMED: &str =
 /// Begins the error of a write that has succeeded, if its answer is not whole. The reason follows, and on a further line perhaps the JSON of what is left.
 pub const ANSWER_LOST: &str =
     "the call has taken effect and must not be repeated, but code cannot get its whole answer: ";
+/// Stands before the targets that have undone steps, in the reason with which a workflow ends. Other remarks also follow a semicolon.
+pub const UNDONE_BY: &str = "undone by ";
 /// Stands between the name of a tool and the reason, in the error of a component that has trapped.
 pub const CRASHED: &str = " has crashed: ";
 /// Stands between the trap of a capability and its last words.

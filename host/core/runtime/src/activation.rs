@@ -20,7 +20,7 @@ pub(crate) mod recorded_spending;
 pub(crate) mod replaced;
 pub(crate) mod sealing;
 pub(crate) mod task_calls;
-pub(crate) mod undoing;
+pub mod undoing;
 pub mod unfinished;
 
 pub(crate) use commit::{EndRules, commit_for_worker};
@@ -58,6 +58,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::oneshot;
+use undoing::AfterEnd;
 use unfinished::FailedTurn;
 
 /// The parts of a host that all activations share.
@@ -404,7 +405,7 @@ pub async fn execute(
     deployment: &Deployment,
     mut task: AttemptTask,
     memory: Option<&Memory>,
-    cancelled: oneshot::Receiver<()>,
+    cancelled: oneshot::Receiver<AfterEnd>,
 ) -> Result<Executed, ActivationError> {
     let _running = RunningAttempt::new();
     let credentials = task.open()?;
@@ -421,7 +422,7 @@ pub async fn execute(
     let copied = task.fork.iter().flat_map(|fork| &fork.attempt);
     let kept = Kept::recorded(task.earlier.iter().chain(begun).chain(copied));
     let served = task.served(deployment, &kept);
-    let rules = EndRules::of(&task, deployment);
+    let mut rules = EndRules::of(&task, deployment);
     let root = deployment
         .need_evidence()
         .then(|| root_event(task.root.as_ref().unwrap_or(&task.event)))
@@ -476,7 +477,10 @@ pub async fn execute(
     let running = async {
         tokio::select! {
             biased;
-            () = cancel(cancelled) => AttemptResult::cancelled(&event),
+            after = cancel(cancelled) => {
+                rules.after_cancel = after;
+                AttemptResult::cancelled(&event)
+            }
             // Without all records, the attempt cannot be resumed. It must not run from the start
             // either, because that would repeat its calls.
             () = std::future::ready(()), if missing.is_some() => AttemptResult::interrupted(&missing.unwrap_or_default()),
@@ -505,6 +509,10 @@ pub async fn execute(
         Some(left) if run.status != EndStatus::Cancelled => {
             AttemptResult::interrupted(&left.to_string())
         }
+        _ if undoing.is_some() && undoing::has_left_nothing(&run) => AttemptResult {
+            status: EndStatus::Cancelled,
+            ..run
+        },
         _ => run,
     };
     let result = AttemptResult {
@@ -560,9 +568,10 @@ fn prefix(begun: BegunAttempt, fork: Option<ForkedCalls>) -> RecordedPrefix {
 }
 
 /// Resolves when the flow is cancelled; never, if the sender was dropped.
-async fn cancel(cancelled: oneshot::Receiver<()>) {
-    if cancelled.await.is_err() {
-        std::future::pending::<()>().await;
+async fn cancel(cancelled: oneshot::Receiver<AfterEnd>) -> AfterEnd {
+    match cancelled.await {
+        Ok(after) => after,
+        Err(_) => std::future::pending().await,
     }
 }
 

@@ -143,13 +143,23 @@ impl Host {
     }
 
     /// Cancels the flow with this id, and returns when that is durable. Its running attempts stop and its questions close, but a write
-    /// that has begun still finishes, and nothing is undone.
+    /// that has begun still finishes. Its open workflows then undo their steps, and [`Host::wait`] tells what they could not undo.
     ///
     /// # Errors
     /// The flow is unknown, or has ended.
     pub async fn cancel(&self, flow: &str) -> Result<(), Error> {
         let flow = self.flow(flow).await?.receipt.flow;
         self.host.cancel(flow, APPLICATION).await.map_err(Error::of)
+    }
+
+    /// Like [`Host::cancel`], but nothing is undone.
+    ///
+    /// # Errors
+    /// The flow is unknown, or has ended.
+    pub async fn cancel_without_undoing(&self, flow: &str) -> Result<(), Error> {
+        let flow = self.flow(flow).await?.receipt.flow;
+        let cancelled = self.host.cancel_without_undoing(flow, APPLICATION).await;
+        cancelled.map_err(Error::of)
     }
 
     /// Runs the agents of a flow again from the ledger alone, with the components that they had. It calls no capability.

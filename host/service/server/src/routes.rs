@@ -250,7 +250,7 @@ fn work_routes() -> Vec<Route<Arc<HostState>>> {
                     `wait_ms` counts only for a client that may read all flows. \
                     The error is `wrong-state` if the activation does not wait for this answer, and `refused` if the person cannot answer."),
         post("/v1/flows/{flow}/cancel", Token, events::cancel)
-            .about("Stops the running attempts of a flow, and discards its queued events. \
+            .about("Stops a flow, and lets its open workflows undo their steps. \
                     A flow that has ended gives `wrong-state`. The flows of other clients need `--operate`."),
         post("/v1/flows/{flow}/score", Token, quality::score)
             .about("Scores a flow. A new score replaces the earlier one of the same person. The flows of other clients need `--operate`."),

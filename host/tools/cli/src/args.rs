@@ -273,7 +273,7 @@ pub(crate) enum CliCommand {
             manes baseline"
     )]
     Baseline(BaselineArgs),
-    /// Cancel a flow: stop its running attempts and discard its queued events
+    /// Stop a flow, and undo the steps of its open workflows
     #[command(after_help = "Example: manes cancel 4bf9")]
     Cancel(CancelArgs),
     /// Pause an agent: running attempts finish, new events queue

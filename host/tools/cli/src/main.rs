@@ -108,7 +108,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Baseline(args) => commands::quality::baseline(global, args).await,
         CliCommand::Fork(args) => commands::fork::fork(global, args).await,
         CliCommand::Answer(args) => commands::answer::answer(global, args).await,
-        CliCommand::Cancel(args) => commands::operator::cancel(global, args).await,
+        CliCommand::Cancel(args) => commands::cancel::cancel(global, args).await,
         CliCommand::Pause(args) => commands::operator::pause(global, args, true).await,
         CliCommand::Resume(args) => commands::operator::pause(global, args, false).await,
         CliCommand::Flow(args) => commands::flow::flow(global, &args),

@@ -30,8 +30,11 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The `rule` in the start of an attempt that undoes the steps of a workflow, and in the end that leads to it.
+/// The `rule` in the start of an attempt that undoes the steps of a workflow, and in the end that leads to it. Also that of a
+/// cancellation that asks for such attempts.
 pub const UNDO: &str = "undo";
+/// The `rule` of a cancellation whose client has only closed its connection. The router decides whether it counts.
+pub const LEFT: &str = "left";
 
 /// The event that started a flow.
 #[derive(Debug, Clone, PartialEq, Eq)]

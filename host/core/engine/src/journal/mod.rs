@@ -28,8 +28,8 @@ mod unconfirmed;
 
 pub use body::unknown;
 pub use call::{
-    AttemptContext, CallEnd, CallRecord, EffectCounter, ForkedCalls, JournalAnswer, RecordedPrefix,
-    RootEvent, SharedState, StartedMark, UNDO,
+    AttemptContext, CallEnd, CallRecord, EffectCounter, ForkedCalls, JournalAnswer, LEFT,
+    RecordedPrefix, RootEvent, SharedState, StartedMark, UNDO,
 };
 pub use heard::LastHeard;
 pub use memory::{MemoryChange, MemoryChanges, Merge};

@@ -30,6 +30,8 @@ struct Task {
     /// Position of the record that ended the task.
     end: Option<u64>,
     is_cancelled: bool,
+    /// True if it undoes a step after the cancellation of its flow.
+    is_undoing: bool,
     /// True while the attempt of the owner waits for it without an instance.
     is_awaited: bool,
 }
@@ -88,6 +90,7 @@ impl Tasks {
             failure: None,
             end: None,
             is_cancelled: false,
+            is_undoing: false,
             is_awaited: false,
         };
         self.by_event.insert(event, task);
@@ -218,6 +221,26 @@ impl Tasks {
         self.by_event
             .get(event)
             .is_some_and(|task| task.is_cancelled)
+    }
+
+    /// Notes that a task undoes a step after the cancellation of its flow.
+    pub fn mark_undoing(&mut self, event: &EventKey) {
+        if let Some(task) = self.by_event.get_mut(event) {
+            task.is_undoing = true;
+        }
+    }
+
+    /// See [`Tasks::mark_undoing`].
+    #[must_use]
+    pub fn is_undoing(&self, event: &EventKey) -> bool {
+        self.by_event.get(event).is_some_and(|task| task.is_undoing)
+    }
+
+    /// Like [`Tasks::wait`], for all recorded tasks of an activation.
+    pub fn wait_for_all(&mut self, owner: ActivationId) -> bool {
+        let mut tasks = self.by_owner.get(&owner).cloned().unwrap_or_default();
+        tasks.retain(|event| self.are_recorded(&[*event]));
+        self.wait(owner, tasks, usize::MAX)
     }
 
     /// True if an activation has started all of these tasks.

@@ -4,7 +4,7 @@ use super::{AttemptTask, HostContext, emitted_event, next_step};
 use crate::activation::conflicts::CONFLICT;
 use crate::activation::outages::OUTAGE;
 use crate::activation::prior_attempts::UncountedAttempts;
-use crate::activation::undoing;
+use crate::activation::undoing::{self, AfterEnd};
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::AttemptResult;
 use manes_engine::content::event::Event;
@@ -35,6 +35,8 @@ pub(crate) struct EndRules {
     original_was_done: Option<bool>,
     /// True if another attempt can undo the steps of this one. A fork shares its steps with its original.
     can_undo: bool,
+    /// Comes from the router, together with a cancellation.
+    pub(super) after_cancel: AfterEnd,
 }
 
 impl EndRules {
@@ -58,6 +60,7 @@ impl EndRules {
             has_waited,
             original_was_done: task.fork.as_ref().map(|fork| fork.was_done),
             can_undo: task.fork.is_none() && !task.is_undoing() && undoing::can_undo(deployment),
+            after_cancel: AfterEnd::Nothing,
         }
     }
 }
@@ -255,8 +258,10 @@ impl Commit<'_> {
             .filter(|_| run.status == EndStatus::Retry && !is_repeated);
         let outage_ns =
             retry_for_s.and_then(|seconds| rules.uncounted.outage.pause_ns(seconds, end.time_ns));
+        let is_cancelled = run.status == EndStatus::Cancelled;
         let next_step = match open_question(run) {
             Some(_) => NextStep::AskOperator,
+            None if is_cancelled => rules.after_cancel.next_step(),
             None if outage_ns.is_some() => NextStep::Retry,
             // The people and agents who have answered must not do it in vain.
             None if rules.has_waited && run.status == EndStatus::Interrupted => NextStep::Retry,
@@ -271,8 +276,14 @@ impl Commit<'_> {
                 rules.attempts,
             ),
         };
-        let is_undone =
-            next_step == NextStep::DeadLetter && rules.can_undo && undoing::is_needed(run.status);
+        let is_undone = match is_cancelled {
+            true => rules.after_cancel == AfterEnd::Undo,
+            false => {
+                next_step == NextStep::DeadLetter
+                    && rules.can_undo
+                    && undoing::is_needed(run.status)
+            }
+        };
         let next_step = if is_undone {
             NextStep::Retry
         } else {

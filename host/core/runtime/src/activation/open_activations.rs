@@ -92,6 +92,10 @@ pub struct OpenActivation {
     pub lacks_budget: bool,
     /// True if one of its attempts has begun a write other than a request to a model.
     pub has_written: bool,
+    /// True if one of its attempts has begun as a workflow that can have something to undo.
+    pub can_undo: bool,
+    /// True from the end that announces the undoing of its steps.
+    pub is_undoing: bool,
     /// Number of times that the event was requeued for this agent.
     pub generation: u64,
     /// Number of the running attempt, or of the next one.
@@ -136,6 +140,8 @@ impl OpenActivation {
             has_user: false,
             lacks_budget: false,
             has_written: false,
+            can_undo: false,
+            is_undoing: false,
             generation: 0,
             resumed: 0,
             attempt: 1,

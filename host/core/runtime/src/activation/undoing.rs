@@ -1,14 +1,16 @@
-//! Undoes the steps of a workflow that the host has ended, for example at a limit.
+//! Undoes the steps of a workflow that the host has ended, at a limit or for a cancellation.
 //!
 //! Instead of a dead letter, the end of such an attempt announces one more attempt. That attempt follows the record like
 //! every retry, so it repeats no effect. Its settings tell the workflow to stop after the last effect, and to undo its steps.
-//! Then the workflow rejects its event with the first reason.
+//! Then the workflow rejects its event with the first reason. That is a dead letter, unless a cancellation has left nothing behind.
 
-use manes_engine::deploy::Deployment;
+use manes_engine::attempt::{AttemptResult, cancelled};
+use manes_engine::deploy::{Deployment, DeploymentBody, SECTION_SETTING};
 use manes_engine::journal::UNDO;
 use manes_engine::recorded::bodies::{CallBody, EndBody};
 use manes_engine::recorded::prior_calls::{PriorCalls, starts_tasks};
 use manes_format::cbor::Item;
+use manes_format::next_step::NextStep;
 use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_manifest::{WORKFLOW_SETTING, workflow_in};
@@ -16,9 +18,63 @@ use manes_policy::classifier::TOOLS;
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::function::FunctionId;
 use manes_policy::host_package::HostPackage;
+use manes_policy::marks::UNDONE_BY;
 use manes_workflow::{Stop, Workflow};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// What follows an attempt that the router ends, as for a cancellation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AfterEnd {
+    Nothing,
+    /// One more attempt undoes its steps.
+    Undo,
+    /// A dead letter names its writes.
+    DeadLetter,
+}
+
+impl AfterEnd {
+    pub(crate) const fn next_step(self) -> NextStep {
+        match self {
+            Self::Nothing => NextStep::Finished,
+            Self::Undo => NextStep::Retry,
+            Self::DeadLetter => NextStep::DeadLetter,
+        }
+    }
+
+    /// The `rule` of that end.
+    pub(crate) fn rule(self) -> Option<String> {
+        (self == Self::Undo).then(|| UNDO.to_owned())
+    }
+}
+
+/// True for the deployment of a section `[workflow.NAME]`.
+pub(crate) fn is_workflow(body: &DeploymentBody) -> bool {
+    let section = body.config.get(SECTION_SETTING);
+    section.is_some_and(|kind| kind == "workflow")
+}
+
+/// True if a cancellation can leave something to undo in this workflow, or in one that it starts.
+pub(crate) fn follows_cancellation(body: &DeploymentBody) -> bool {
+    let workflow = workflow_in(&body.config).filter(|_| is_workflow(body));
+    workflow.is_some_and(|workflow| workflow.can_undo() || !workflow.team.undoing.is_empty())
+}
+
+/// True if an undoing attempt reports nothing but the cancellation and the undone steps. Any other remark is for a person.
+pub(crate) fn has_left_nothing(run: &AttemptResult) -> bool {
+    let mut remarks = run.message.split("; ");
+    let is_cancellation = |why: &str| why == cancelled(false) || why == cancelled(true);
+    run.status == EndStatus::Rejected
+        && remarks.next().is_some_and(is_cancellation)
+        && remarks.all(|remark| remark.starts_with(UNDONE_BY))
+}
+
+/// True if the message of an end says that steps were undone.
+pub(crate) fn names_undone_steps(message: &str) -> bool {
+    let mut remarks = message.split("; ");
+    remarks.any(|remark| remark.starts_with(UNDONE_BY))
+}
 
 /// The workflow of a section `[workflow.NAME]`. Other components do not know how to stop.
 fn workflow(deployment: &Deployment) -> Option<Workflow> {
@@ -59,7 +115,8 @@ pub(crate) fn deployment(
         let last_effect = prior.last_effect().unwrap_or_default();
         // The manifest may have changed since the run began.
         workflow = recorded_workflow(earlier, last_effect.0).unwrap_or(workflow);
-        workflow.stop = Some(Stop {
+        // The effects of an earlier undoing must not move the stop.
+        workflow.stop.get_or_insert_with(|| Stop {
             after: calls_until(earlier, last_effect),
             why: reason(earlier, end),
         });
@@ -139,22 +196,23 @@ pub(crate) fn leave_to_original(copied: &mut [RecordedCall]) {
 /// Why the host has ended the workflow. It also names a write that was under way, because that write is not undone.
 fn reason(earlier: &[Entry], end: &Entry) -> String {
     let why = EndBody::decode(end.body.as_deref()).message;
-    let is_write = |entry: &&Entry| entry.envelope.is_write();
-    let writes: Vec<&Entry> = own_calls(earlier, end.envelope.attempt)
-        .filter(is_write)
-        .collect();
-    let Some(last) = writes.last().map(|entry| &entry.envelope) else {
+    let is_own = |entry: &&Entry| entry.index < end.index && entry.envelope.parent.is_none();
+    let own = || earlier.iter().filter(is_own);
+    let is_intent = |entry: &&Entry| entry.envelope.kind() == RecordKind::Intent;
+    let Some(intent) = own().rfind(|entry| is_intent(entry) && entry.envelope.is_write()) else {
         return why;
     };
-    let was_begun = |entry: &&Entry| {
-        entry.envelope.kind() == RecordKind::Intent && entry.envelope.call == last.call
+    let settles = |Entry { envelope, .. }: &Entry| {
+        [envelope.cause, envelope.earlier].contains(&Some(intent.leaf))
+            && envelope.kind() == RecordKind::Outcome
+            && matches!(
+                envelope.call_status(),
+                Some(CallStatus::Returned | CallStatus::Reused | CallStatus::Denied)
+            )
     };
-    let status = last.call_status();
-    match (status, last.call) {
-        (None | Some(CallStatus::Unknown | CallStatus::Ended), Some(call))
-            if writes.iter().any(was_begun) =>
-        {
-            let target = last.target.as_deref().unwrap_or("a tool");
+    match intent.envelope.call {
+        Some(call) if !own().any(settles) => {
+            let target = intent.envelope.target.as_deref().unwrap_or("a tool");
             format!("{why}; call {call} ({target}) may have taken effect, and is not undone")
         }
         _ => why,

@@ -12,7 +12,6 @@ use manes_engine::content::event::{HISTORY, THREAD, USER};
 use manes_engine::content::memory_keys::of_audience;
 use manes_engine::content::pictures::references;
 use manes_engine::content::turn::{Branch, FILES, TURN, TurnMark};
-use manes_engine::recorded::writes;
 use manes_format::ids::{FlowId, ThreadId};
 use manes_ledger::{Ledger, LedgerError, RecordQuery, Tag};
 use manes_policy::marks::INSTRUCTIONS;
@@ -287,33 +286,6 @@ impl Host {
         };
         let ended = timeout(ENDING, self.flow_ended(&receipt)).await;
         Ok(ended.ok().transpose()?.is_some())
-    }
-
-    /// Like [`Host::cancel`], and accepts a flow that has ended.
-    ///
-    /// # Errors
-    /// The host has stopped.
-    pub async fn cancel_if_open(&self, flow: FlowId, principal: &str) -> Result<(), HostError> {
-        match self.cancel(flow, principal).await {
-            Err(HostError::Ended { .. }) => return Ok(()),
-            cancelled => cancelled?,
-        }
-        // No operator has watched this cancellation, and it leaves no dead letter.
-        for attempt in self
-            .reading(move |ledger| query::gather(ledger, flow))
-            .await?
-            .attempts
-        {
-            let calls = writes::of_or_possible(&attempt.calls);
-            if calls.iter().any(|write| {
-                !write.is_certain && write.result.is_none() && write.target != writes::TASK
-            }) {
-                tracing::error!(
-                    "a client has stopped a turn during a write, whose outcome may be unknown; check `manes flow {flow}`"
-                );
-            }
-        }
-        Ok(())
     }
 
     /// With `withdraw` in `[chat]`, cancels the earlier turns in the thread of a flow that have the same sender, and that wait for

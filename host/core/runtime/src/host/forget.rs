@@ -1,12 +1,12 @@
 //! Erases everything about one user.
 //!
-//! One append forgets the name and cancels the open flows. From then on nothing new gets the user's id, and the rest follows from
+//! One append forgets the name and cancels the open flows, without undoing them. From then on nothing new gets the user's id, and the rest follows from
 //! this id alone. So any later host can finish the erasure, and a new event with the same name belongs to a new user.
 
 use super::{Host, HostError, check_name};
 use crate::query;
 use crate::router::RouterCommand;
-use manes_api::{DeadLetter, ForgetReply};
+use manes_api::{DeadLetter, ForgetReply, WriteView};
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::{FlowId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
@@ -62,10 +62,13 @@ impl Host {
         let flows = blocking(async { self.flows_of(user) }).await?;
         let records = blocking(self.records_of(user, &flows)).await?;
         let entries = self.memory().entries().await?.count(user)?;
+        let count = flows.len() as u64;
+        let (open, _) = self.open_among(flows).await?;
         let mut reply = ForgetReply {
             known: true,
-            flows: flows.len() as u64,
-            open_flows: self.open_among(flows).await?.0.len() as u64,
+            flows: count,
+            open_flows: open.len() as u64,
+            effects: Vec::new(),
             dead_letters: records.dead.len() as u64,
             questions: records.questions as u64,
             entries,
@@ -73,17 +76,46 @@ impl Host {
             shared_keys: records.shared,
             record: None,
         };
-        if !dry_run {
+        if dry_run {
+            reply.effects = blocking(async { self.effects_of(&open) }).await?;
+        } else {
             // A ledger that cannot erase refuses here, before anything has changed.
             blocking(self.erase(0, Vec::new(), principal)).await?;
-            self.end_tokens_after(name, blocking(self.begin_forgetting(user, principal)))
-                .await?;
+            let mut cancelled = BTreeSet::new();
+            let begin = async {
+                cancelled = self.begin_forgetting(user, principal).await?;
+                Ok::<_, HostError>(())
+            };
+            self.end_tokens_after(name, blocking(begin)).await?;
+            self.attempts_have_ended(&cancelled).await?;
+            reply.effects = blocking(async { self.effects_of(&cancelled) }).await?;
             reply.record = self.finish_forgetting().await?;
         }
         Ok(reply)
     }
 
-    async fn begin_forgetting(&self, user: UserId, principal: &str) -> Result<(), HostError> {
+    fn effects_of(&self, flows: &BTreeSet<FlowId>) -> Result<Vec<WriteView>, HostError> {
+        let mut effects = Vec::new();
+        for flow in flows {
+            effects.extend(query::left_behind(&query::gather(self.ledger(), *flow)?));
+        }
+        Ok(effects)
+    }
+
+    /// Resolves when the records of the ended attempts are durable, and so in the index.
+    async fn attempts_have_ended(&self, flows: &BTreeSet<FlowId>) -> Result<(), HostError> {
+        while self.open_among(flows.clone()).await?.1 {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Returns the flows that it has cancelled.
+    async fn begin_forgetting(
+        &self,
+        user: UserId,
+        principal: &str,
+    ) -> Result<BTreeSet<FlowId>, HostError> {
         let _no_decision = self.decisions.lock().await;
         let _no_arrival = self.arrivals.write().await;
         let (open, _) = self.open_among(self.flows_of(user)?).await?;
@@ -95,14 +127,14 @@ impl Host {
             user: Some(user),
             ..self.command_envelope(RecordKind::Forget, principal)
         };
-        let envelopes = open.into_iter().map(cancel).chain([forget]);
+        let envelopes = open.iter().copied().map(cancel).chain([forget]);
         let records: Vec<Record> = envelopes
             .map(|envelope| Record::new(envelope, None, true))
             .collect();
         let locked = self.memory().prepare(BTreeMap::new(), None).await?;
         self.ledger().append(records.clone()).await?;
         locked.apply(&records);
-        Ok(())
+        Ok(open)
     }
 
     /// Finishes the last erasure if it is unfinished, and returns the position of the record that says so.
@@ -145,11 +177,8 @@ impl Host {
 
     async fn erase_user(&self, user: UserId, principal: &str) -> Result<(), HostError> {
         let flows = self.flows_of(user)?;
-        // The answer comes when the records of the ended attempts are durable, and so in the index.
         // Events far back in a queue are closed later, with records that have nothing of the user.
-        while self.open_among(flows.clone()).await?.1 {
-            tokio::time::sleep(CHECK_INTERVAL).await;
-        }
+        self.attempts_have_ended(&flows).await?;
         for builtin in &self.builtin {
             builtin.forget(user).await;
         }

@@ -3,6 +3,7 @@
 mod approvals;
 mod attachments;
 mod changes;
+mod cancelling;
 mod chats;
 pub mod clients;
 pub mod compaction;

@@ -7,32 +7,13 @@ use crate::activation::forked::ForkRecords;
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::query::{self, DeadLetter};
 use crate::router::RouterCommand;
-use manes_format::ids::{ActivationId, Digest, FlowId};
+use manes_format::ids::{ActivationId, Digest};
 use manes_format::record::{AnswerStatus, Envelope, Record, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::WASI;
 
 impl Host {
-    /// Cancels a flow: its running attempts are stopped and its waiting work is closed. Returns
-    /// when the cancellation is durable.
-    ///
-    /// # Errors
-    /// The flow has ended or does not exist.
-    pub async fn cancel(&self, flow: FlowId, principal: &str) -> Result<(), HostError> {
-        if !self
-            .ask(|reply| RouterCommand::IsOpen { flow, reply })
-            .await?
-        {
-            return Err(HostError::Ended { flow });
-        }
-        self.record_command(Envelope {
-            flow: Some(flow),
-            ..self.command_envelope(RecordKind::Cancel, principal)
-        })
-        .await
-    }
-
     /// Pauses an agent (`pause`) or resumes it. A paused agent starts nothing new. Running attempts
     /// continue to their end, and events queue.
     ///
@@ -266,7 +247,7 @@ impl Host {
         }
     }
 
-    async fn record_command(&self, envelope: Envelope) -> Result<(), HostError> {
+    pub(super) async fn record_command(&self, envelope: Envelope) -> Result<(), HostError> {
         self.context
             .ledger
             .append(vec![Record::new(envelope, None, true)])

@@ -5,6 +5,7 @@ use super::view::beginning;
 use crate::attempt_record::{records_of, writes_before_requeue};
 use manes_api::{DeadLetter, WriteView};
 use manes_engine::content::event::{Event, REASON};
+use manes_engine::journal::LEFT;
 use manes_engine::recorded::bodies::EndBody;
 use manes_engine::recorded::writes;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
@@ -135,8 +136,11 @@ fn open_letters(
     let mut open = HashMap::<ActivationId, OpenLetter>::new();
     records.each_at(positions, |entry| {
         let envelope = &entry.envelope;
-        // A cancelled flow needs no more answers. The activations of a cancelled task end one by one.
-        if envelope.kind() == RecordKind::Cancel && envelope.task.is_none() {
+        // A cancelled flow needs no more answers. The activations of a cancelled task end one by one, and a closed connection ends no question.
+        if envelope.kind() == RecordKind::Cancel
+            && envelope.task.is_none()
+            && envelope.rule.as_deref() != Some(LEFT)
+        {
             open.retain(|_, letter| {
                 !letter.state.waits_for_people() || Some(letter.flow) != envelope.flow
             });

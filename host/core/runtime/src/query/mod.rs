@@ -7,6 +7,7 @@ mod dead_letters;
 mod end;
 mod erasures;
 mod gather;
+mod left_behind;
 mod open_work;
 mod progress;
 mod questions;
@@ -35,6 +36,7 @@ pub use gather::{
     FlowRecord, NamedId, gather, gather_activation, gather_around, gather_from,
     gather_without_bodies, ids_with, resolve,
 };
+pub use left_behind::left_behind;
 pub use manes_api::{
     ActivationView, AgentWithComponent, CallView, CapabilityWithComponent, DeadLetter,
     DeploymentsView, EventView, FlowSummary, FlowView,

@@ -1,6 +1,7 @@
 //! Tracks the open work of each flow while records are read.
 
 use super::subscriptions::Subscriptions;
+use manes_engine::journal::LEFT;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{EndStatus, RecordKind};
@@ -58,7 +59,8 @@ impl OpenWork {
             RecordKind::Answer => self.answered(entry),
             // A cancellation closes activations that wait for an answer. A later answer has no
             // effect.
-            RecordKind::Cancel if envelope.task.is_some() => {}
+            RecordKind::Cancel
+                if envelope.task.is_some() || envelope.rule.as_deref() == Some(LEFT) => {}
             RecordKind::Cancel => self
                 .asking
                 .retain(|_, (.., flow)| Some(*flow) != envelope.flow),

@@ -85,6 +85,9 @@ pub struct AgentQueue {
     threads: Option<Box<Threads>>,
     /// True if the agent may use the memory of threads. Only then does it learn about failed turns.
     pub(super) remembers_threads: bool,
+    pub(super) is_workflow: bool,
+    /// True if it is a workflow that can have something to undo after a cancellation.
+    pub(super) can_undo: bool,
     pub(super) failed_turns: HashMap<ThreadId, Vec<FailedTurn>>,
     /// Number of running attempts, including those that wait with or without an instance.
     pub running: u32,
@@ -132,6 +135,8 @@ impl AgentQueue {
             ready: VecDeque::new(),
             threads: None,
             remembers_threads: false,
+            is_workflow: false,
+            can_undo: false,
             failed_turns: HashMap::new(),
             running: 0,
             counted: Vec::new(),

@@ -3,6 +3,7 @@
 
 use crate::activation::open_activations::OpenActivation;
 use crate::activation::prior_attempts::UncountedAttempts;
+use crate::activation::undoing::AfterEnd;
 use crate::activation::{HostContext, next_step};
 use manes_engine::attempt::cancelled;
 use manes_engine::journal::unknown;
@@ -20,14 +21,14 @@ pub(super) const RESUMES_MAX: u64 = 3;
 const PIECE_RECORDS: usize = 1_024;
 
 /// Closes an attempt that an earlier host left open. Calls that started but did not finish are
-/// recorded with an unknown outcome, because they may have taken effect.
+/// recorded with an unknown outcome, because they may have taken effect. `after` counts only for a cancellation.
 ///
 /// # Errors
 /// The ledger cannot be read.
 pub(super) fn close(
     context: &HostContext,
     work: &OpenActivation,
-    status: EndStatus,
+    (status, after): (EndStatus, AfterEnd),
     attempts: u64,
 ) -> Result<Vec<Record>, LedgerError> {
     let Some(start) = work
@@ -76,14 +77,18 @@ pub(super) fn close(
         EndStatus::Interrupted if work.has_waited() && work.resumed < RESUMES_MAX => {
             NextStep::Retry
         }
+        EndStatus::Cancelled => after.next_step(),
         _ => next_step(status, counted, attempts),
     };
     let now = context.system.clock.now_ns();
     let end = Envelope {
         calls: Some(calls),
         next_step: (next_step != NextStep::Finished).then(|| next_step.number()),
-        not_before_ns: (next_step == NextStep::Retry)
-            .then(|| now.saturating_add(backoff_ns(status, attempt))),
+        not_before_ns: (next_step == NextStep::Retry).then(|| match after {
+            AfterEnd::Undo => now,
+            _ => now.saturating_add(backoff_ns(status, attempt)),
+        }),
+        rule: after.rule(),
         ..end(&start.envelope, start.leaf, status, now)
     };
     let message = match status {
@@ -101,7 +106,7 @@ pub(super) fn never_ran(
     context: &HostContext,
     work: &OpenActivation,
     (event, deployment): (&Entry, Digest),
-    (status, next_step): (EndStatus, NextStep),
+    (status, after): (EndStatus, AfterEnd),
     message: &str,
 ) -> Vec<Record> {
     let now = context.system.clock.now_ns();
@@ -117,10 +122,12 @@ pub(super) fn never_ran(
         ..Envelope::new(RecordKind::Start, now)
     };
     let record = Record::new(start.clone(), None, true);
-    let next_step = (next_step != NextStep::Finished).then(|| next_step.number());
+    let next_step = after.next_step();
     let end = Envelope {
         calls: Some(0),
-        next_step,
+        next_step: (next_step != NextStep::Finished).then(|| next_step.number()),
+        not_before_ns: (next_step == NextStep::Retry).then_some(now),
+        rule: after.rule(),
         ..end(&start, record.leaf(), status, now)
     };
     vec![record, with_message(context, end, message)]

@@ -1,7 +1,7 @@
 //! Commands to the router, and its errors.
 
 use super::routes::Routes;
-use super::state::FullQueue;
+use super::state::{FlowStanding, FullQueue};
 use super::view::Peer;
 use crate::activation::open_activations::OpenActivation;
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
@@ -69,6 +69,12 @@ pub enum RouterCommand {
         flow: FlowId,
         /// Channel for the answer.
         reply: oneshot::Sender<bool>,
+    },
+    /// Describes a flow for its cancellation. `None` if it has no open work.
+    Standing {
+        flow: FlowId,
+        /// Channel for the answer.
+        reply: oneshot::Sender<Option<FlowStanding>>,
     },
     /// Returns those of the flows that have open work, and whether an attempt runs in one of them.
     OpenAmong {

@@ -23,6 +23,10 @@ struct OpenFlow {
     /// Position of the event that started the flow. `None` if the flow had ended and continues.
     root: Option<u64>,
     has_user: bool,
+    /// True once a workflow has begun in it.
+    has_workflow: bool,
+    /// True once it has begun a write other than a request to a model.
+    has_written: bool,
 }
 
 impl OpenFlows {
@@ -35,6 +39,24 @@ impl OpenFlows {
 
     pub(super) fn has_user(&self, flow: &FlowId) -> bool {
         self.open.get(flow).is_some_and(|flow| flow.has_user)
+    }
+
+    pub(super) fn note_workflow(&mut self, flow: &FlowId) {
+        if let Some(open) = self.open.get_mut(flow) {
+            open.has_workflow = true;
+        }
+    }
+
+    pub(super) fn note_write(&mut self, flow: &FlowId) {
+        if let Some(open) = self.open.get_mut(flow) {
+            open.has_written = true;
+        }
+    }
+
+    /// True if the flow has a workflow, and any of its agents has written.
+    pub(super) fn has_writing_workflow(&self, flow: &FlowId) -> bool {
+        let open = self.open.get(flow);
+        open.is_some_and(|open| open.has_workflow && open.has_written)
     }
 
     /// Position of the event that started a flow.

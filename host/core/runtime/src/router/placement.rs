@@ -4,6 +4,7 @@
 //! runs on the host with the fewest attempts per core. Each worker has its own slots, and only a few attempts wait for them there.
 
 use crate::activation::AttemptOrder;
+use crate::activation::undoing::AfterEnd;
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use crate::workers::{AttemptId, Ticket, WorkerHandle, WorkerOrder, cores};
 use manes_engine::deploy::Deployment;
@@ -284,13 +285,13 @@ impl Workers {
     }
 
     /// Cancels an attempt, if a worker is running it.
-    pub(super) fn cancel(&self, id: AttemptId) {
+    pub(super) fn cancel(&self, id: AttemptId, after: AfterEnd) {
         for worker in self.by_id.values() {
             let own = worker
                 .attempts
                 .iter()
                 .filter(|(_, attempt)| attempt.id == id);
-            own.for_each(|(ticket, _)| worker.order(WorkerOrder::Cancel(*ticket)));
+            own.for_each(|(ticket, _)| worker.order(WorkerOrder::Cancel(*ticket, after)));
         }
     }
 }

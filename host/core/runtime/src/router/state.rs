@@ -1,10 +1,13 @@
 //! The state of the router. It is derived only from the ledger, without a clock, tasks or I/O.
 
 mod attempts;
+mod cancellations;
 mod costs;
 mod events;
 mod letters;
 mod turns;
+
+pub use cancellations::FlowStanding;
 
 use super::agent::{AgentQueue, Concurrency, NextWork};
 use super::flows::OpenFlows;
@@ -13,6 +16,8 @@ use super::routes::Routes;
 use crate::activation::open_activations::{
     ActivationPhase, OpenActivation, OpenActivations, QueuedEvent,
 };
+use crate::activation::undoing;
+use cancellations::Cancellation;
 use manes_engine::content::event::KEPT;
 use manes_engine::deploy::{DeploymentBody, REMOVED, WAITING};
 use manes_engine::shared::flow_events::FlowEvents;
@@ -109,7 +114,7 @@ pub struct RouterState {
     /// The tasks of all agents. The running attempts read them.
     pub tasks: SharedTasks,
     /// Cancelled flows that have not ended yet.
-    cancelled: BTreeSet<FlowId>,
+    cancelled: BTreeMap<FlowId, Cancellation>,
     /// True if queues may hold events of cancelled flows.
     sweep: bool,
     /// Position of the next entry.
@@ -149,7 +154,7 @@ impl RouterState {
             flows: OpenFlows::default(),
             spending: SharedSpending::default(),
             tasks: SharedTasks::default(),
-            cancelled: BTreeSet::new(),
+            cancelled: BTreeMap::new(),
             sweep: false,
             next: 0,
             restored_at: 0,
@@ -336,6 +341,8 @@ impl RouterState {
                 .memory
                 .iter()
                 .any(|rule| rule.name().starts_with("thread/") || rule.name() == "*");
+            agent.is_workflow = undoing::is_workflow(&body);
+            agent.can_undo = undoing::follows_cancellation(&body);
             agent.queue_max = body.limits.queue_max;
         }
         // The new queue limit may be lower.
@@ -424,9 +431,7 @@ impl RouterState {
 
     /// Lets the next sweep find an activation, if its flow or task was cancelled.
     pub fn check_cancelled(&mut self, id: &ActivationId) {
-        if let Some((flow, task)) = self.works.get(id).map(|work| (work.flow, work.task)) {
-            self.sweep |= self.is_cancelled(&flow, task);
-        }
+        self.sweep |= self.works.get(id).is_some_and(|work| self.must_end(work));
     }
 
     /// Adds an activation to the line of its thread, behind the delayed events that were due at `time_ns`. So the order is
@@ -480,20 +485,8 @@ impl RouterState {
             ActivationPhase::WaitsForDecision { about: record }
             | ActivationPhase::WaitsForApproval {
                 question: record, ..
-            } if !self.is_cancelled(&work.flow, work.task) => Some((work, record)),
+            } if !self.must_end(work) => Some((work, record)),
             _ => None,
-        }
-    }
-
-    fn cancelled(&mut self, entry: &Entry) {
-        if let Some(task) = entry.envelope.task {
-            self.tasks.with(|tasks| tasks.cancel(&task));
-            self.sweep = true;
-            return;
-        }
-        if let Some(flow) = entry.envelope.flow.filter(|flow| self.flows.has_work(flow)) {
-            self.cancelled.insert(flow);
-            self.sweep = true;
         }
     }
 
@@ -524,21 +517,11 @@ impl RouterState {
                 work.phase = ActivationPhase::Ready;
             }
         }
-        let cancelled = self
-            .works
-            .iter()
-            .filter(|work| self.is_cancelled(&work.flow, work.task));
+        let cancelled = self.works.iter().filter(|work| self.must_end(work));
         let mut ids: Vec<(u64, ActivationId)> =
             cancelled.map(|work| (work.index, work.id)).collect();
         ids.sort_unstable();
         ids.into_iter().map(|(_, id)| id).collect()
-    }
-
-    /// True if the flow or the task was cancelled and has not ended yet. Nothing new may start in it.
-    #[must_use]
-    pub fn is_cancelled(&self, flow: &FlowId, task: Option<EventKey>) -> bool {
-        let is_cancelled = |task| self.tasks.with(|tasks| tasks.is_cancelled(&task));
-        self.cancelled.contains(flow) || task.is_some_and(is_cancelled)
     }
 
     fn settle(&mut self, flow: Option<FlowId>) {
@@ -676,7 +659,7 @@ impl RouterState {
     /// # Errors
     /// The reason why not.
     pub fn may_requeue(&self, agent: &str, flow: &FlowId) -> Result<(), &'static str> {
-        if self.cancelled.contains(flow) {
+        if self.cancelled.contains_key(flow) {
             return Err("its flow is being cancelled");
         }
         match self.routes.of(agent).is_empty() {

@@ -13,6 +13,7 @@ use super::placement::Workers;
 use super::snapshot::{self, RouterSnapshot};
 use super::state::{RouterAction, RouterState};
 use crate::activation::open_activations::ActivationPhase;
+use crate::activation::undoing::AfterEnd;
 use crate::activation::{ActivationError, HostContext};
 use crate::workers::{AttemptId, WorkerEvent};
 use manes_engine::deploy::Deployment;
@@ -62,7 +63,7 @@ struct Router {
     /// Those of them that wait for the outcomes of their writes.
     held: held::HeldAttempts,
     /// The running attempts of this host. An attempt is cancelled when its sender is used or dropped.
-    attempts: HashMap<ActivationId, (u64, oneshot::Sender<()>)>,
+    attempts: HashMap<ActivationId, (u64, oneshot::Sender<AfterEnd>)>,
     /// The agents for whose queue a task is reading the ledger.
     refilling: HashSet<String>,
     pieces: mpsc::UnboundedSender<QueuePiece>,
@@ -499,6 +500,9 @@ impl Router {
                 drop(reply.send(open.map(|work| work.deployment).collect()));
             }
             RouterCommand::IsOpen { flow, reply } => drop(reply.send(self.state.is_open(&flow))),
+            RouterCommand::Standing { flow, reply } => {
+                let _is_received = reply.send(self.state.standing(&flow));
+            }
             RouterCommand::OpenAmong { mut flows, reply } => {
                 flows.retain(|flow| self.state.is_open(flow));
                 let is_running = self.state.works.iter().any(|work| {

@@ -7,9 +7,10 @@ use super::snapshot::take;
 use super::state::RouterState;
 use crate::activation::open_activations::ActivationPhase;
 use crate::ledger_builder::{FLOW, LedgerBuilder};
+use manes_engine::journal::LEFT;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::next_step::NextStep;
-use manes_format::record::{EndStatus, RecordKind};
+use manes_format::record::{EndStatus, Envelope, RecordKind};
 use manes_ledger::Entry;
 use manes_ledger::records::Records;
 
@@ -122,6 +123,33 @@ fn new_work_of_a_cancelled_flow_is_closed_too() {
     );
     assert_eq!(state.agents["a"].queued(), 0);
     assert!(state.is_open(&FLOW), "the closing records are missing");
+}
+
+/// The host has found no question before it wrote the record of the closed connection.
+#[test]
+fn of_a_closed_connection_and_a_question_the_first_counts() {
+    for asks_first in [true, false] {
+        let mut ledger = LedgerBuilder::default();
+        ledger.agent("a", "x");
+        let event = ledger.event("x");
+        let start = ledger.start(&event, "a");
+        if asks_first {
+            ledger.steer(RecordKind::Question, &start, None);
+        }
+        let left = Envelope {
+            flow: Some(FLOW),
+            rule: Some(LEFT.to_owned()),
+            ..Envelope::new(RecordKind::Cancel, 0)
+        };
+        ledger.add(left, None);
+        if !asks_first {
+            ledger.steer(RecordKind::Question, &start, None);
+        }
+        let mut state = reader(&ledger);
+        let id = activation(&ledger, &event, "a");
+        assert_eq!(state.asking(&id).is_some(), asks_first);
+        assert_eq!(state.sweep().is_empty(), asks_first);
+    }
 }
 
 /// Both commands were valid when they were sent. The one with the first durable record counts, for

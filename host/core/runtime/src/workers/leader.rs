@@ -6,6 +6,7 @@ mod session;
 
 use super::message::{AttemptId, FromWorker, Ticket, ToWorker};
 use super::wire::open;
+use crate::activation::undoing::AfterEnd;
 use crate::activation::{ActivationError, AttemptOrder, Executed, HostContext};
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use manes_engine::deploy::Deployment;
@@ -58,7 +59,7 @@ pub enum WorkerOrder {
     /// Execute an attempt under a prepared deployment.
     Run(Ticket, Box<AttemptOrder>),
     /// Cancel an attempt.
-    Cancel(Ticket),
+    Cancel(Ticket, AfterEnd),
     /// Prove tasks.
     Prove(
         ProvenTasks,

@@ -1,6 +1,7 @@
 //! The messages between the leader and a worker.
 
 use super::task::{RecordMessage, TaskMessage};
+use crate::activation::undoing::AfterEnd;
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use manes_engine::journal::MemoryChange;
 use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
@@ -18,7 +19,7 @@ pub(super) struct Adoption {
     /// True if the ledger contains its open append.
     pub(super) has_arrived: bool,
     /// A later message would let it begin the write whose intent has arrived.
-    pub(super) is_cancelled: bool,
+    pub(super) cancelled: Option<AfterEnd>,
 }
 
 /// One attempt of an activation.
@@ -81,7 +82,7 @@ pub(super) enum ToWorker {
     Peers(Vec<u128>),
     Prepare(PrepareMessage),
     Run(Ticket, Box<TaskMessage>),
-    Cancel(Ticket),
+    Cancel(Ticket, AfterEnd),
     /// Asks the worker to prove tasks from its copy of the ledger.
     Prove {
         number: u64,
@@ -142,7 +143,7 @@ pub(super) enum AttemptMessage {
     /// The attempt cannot be executed, for this reason.
     Failed(String),
     /// Comes from the router. It takes this way so that it cannot overtake its attempt.
-    Cancel,
+    Cancel(AfterEnd),
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

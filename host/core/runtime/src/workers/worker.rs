@@ -9,6 +9,7 @@ mod remote;
 use super::message::{AttemptMessage, FromWorker, Ticket, ToWorker, WorkerInfo};
 use super::wire::open;
 use crate::Supplied;
+use crate::activation::undoing::AfterEnd;
 use crate::people::PeopleFactory;
 use crate::proof::TaskProver;
 use connection::Connection;
@@ -80,13 +81,13 @@ struct WorkerState {
 #[derive(Debug)]
 struct RunningAttempt {
     link: AttemptLink,
-    cancel: Option<oneshot::Sender<()>>,
+    cancel: Option<oneshot::Sender<AfterEnd>>,
     task: AbortHandle,
 }
 
 impl RunningAttempt {
-    fn cancel(&mut self) {
-        let _may_have_ended = self.cancel.take().map(|cancel| cancel.send(()));
+    fn cancel(&mut self, after: AfterEnd) {
+        let _may_have_ended = self.cancel.take().map(|cancel| cancel.send(after));
     }
 }
 
@@ -274,8 +275,8 @@ impl Worker {
             for (ticket, adoption) in adopted {
                 match state.attempts.get_mut(&ticket) {
                     Some(running) => {
-                        if adoption.is_cancelled {
-                            running.cancel();
+                        if let Some(after) = adoption.cancelled {
+                            running.cancel(after);
                         }
                         running.link.attach(outgoing.clone(), adoption.has_arrived);
                     }

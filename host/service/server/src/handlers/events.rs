@@ -2,14 +2,15 @@
 
 use crate::error::RouteError;
 use crate::handlers::waiting;
-use crate::json::{Json, header};
+use crate::json::{Json, Query, header};
 use crate::principal::Principal;
 use crate::sight::Sight;
 use crate::state::{HostState, LedgerState};
 use axum::extract::{Path, State};
 use http::{HeaderMap, StatusCode};
 use manes_api::{
-    ErrorCode, FlowOutcome, ForkRequest, RequeueRequest, Scopes, SubmitReply, SubmitRequest,
+    CancelQuery, ErrorCode, FlowOutcome, ForkRequest, RequeueRequest, Scopes, SubmitReply,
+    SubmitRequest,
 };
 use manes_engine::content::event::{EventContent, EventData, RECIPIENT, THREAD, USER};
 use manes_engine::content::turn::GRAPH;
@@ -290,13 +291,22 @@ pub(crate) async fn cancel(
     State(state): State<HostState>,
     client: Principal,
     Path(id): Path<String>,
+    Query(CancelQuery { undo }): Query<CancelQuery>,
 ) -> Result<StatusCode, RouteError> {
+    let undo = undo.unwrap_or(true);
+    client.check(
+        "cancel without undoing, which needs `--operate`",
+        |scopes| undo || scopes.operate,
+    )?;
     let name = client.name.clone();
     let flow = state
         .ledger
         .run(move |ledger| client.find_own_flow(ledger, &id))
         .await?;
-    state.host.cancel(flow, &name).await?;
+    match undo {
+        true => state.host.cancel(flow, &name).await?,
+        false => state.host.cancel_without_undoing(flow, &name).await?,
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -134,7 +134,7 @@ impl Run {
         self
     }
 
-    /// With `cancels`, or if the manifest says so, the flow is cancelled if its client leaves before the last part.
+    /// With `cancels`, or if the manifest says so, a client that leaves before the last part [may cancel the flow](Host::client_has_left).
     pub(super) fn cancel_on_leaving(mut self, cancels: bool) -> Self {
         self.cancels = cancels
             || (self.client.sight.is_customer() && self.state.host.manifest().chat.cancel_on_close);
@@ -395,7 +395,7 @@ impl Drop for Run {
                 self.client.name.clone(),
             );
             runtime.spawn(async move {
-                if let Err(error) = host.cancel_if_open(flow, &name).await {
+                if let Err(error) = host.client_has_left(flow, &name).await {
                     tracing::warn!(%flow, "a client has left, and its flow cannot be cancelled: {error}");
                 }
             });

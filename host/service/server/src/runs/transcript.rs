@@ -7,8 +7,9 @@ use crate::principal::Principal;
 use crate::state::HostState;
 use manes_api::{ErrorCode, RunEnd, RunEvent};
 use manes_engine::content::pictures::Picture;
+use manes_engine::journal::LEFT;
 use manes_format::ids::FlowId;
-use manes_format::record::RecordKind;
+use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::records::Records as _;
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
 use manes_runtime::manifest::Manifest;
@@ -141,6 +142,9 @@ impl Answer {
     ) -> Result<Self, LedgerError> {
         let mut record = query::gather(ledger, flow)?;
         client.keep_own_credentials(&mut record);
+        // The record of a closed connection does not always cancel the flow.
+        let mut attempts = record.attempts.iter();
+        let was_stopped = attempts.any(|attempt| attempt.status() == Some(EndStatus::Cancelled));
         let topic = record
             .events
             .first()
@@ -160,8 +164,9 @@ impl Answer {
         }
         let mut events = recorded_events(ledger, client, flow, record, &mut progress, |entry| {
             answer.changed_ns = entry.envelope.time_ns;
-            answer.was_cancelled |=
-                entry.envelope.kind() == RecordKind::Cancel && entry.envelope.task.is_none();
+            answer.was_cancelled |= entry.envelope.kind() == RecordKind::Cancel
+                && entry.envelope.task.is_none()
+                && (was_stopped || entry.envelope.rule.as_deref() != Some(LEFT));
             None
         })?;
         events.retain(|(_, event)| view.shows(event));

@@ -145,8 +145,11 @@ pub(crate) struct BaselineArgs {
 pub(crate) struct CancelArgs {
     /// Id of the flow; the first digits are enough
     pub(crate) id: String,
-    /// Also undo the steps of its workflows, as if they had failed
+    /// Leave the steps of its workflows in place, and list them
     #[arg(long)]
+    pub(crate) no_undo: bool,
+    /// Is refused with a message that names the cure
+    #[arg(long, hide = true)]
     pub(crate) undo: bool,
 }
 

@@ -10,12 +10,12 @@ use http::header::{CONTENT_TYPE, HOST};
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::BodyExt as _;
 use manes_api::{
-    ApiError, ApplyReply, BehaviorView, ChangeMemoryRequest, CompactRequest, CompactionStep,
-    DashboardLink, DecisionRequest, DeploymentsView, DriftReply, FlowSummary, FlowView, FlowsQuery,
-    ForgetReply, ForgetRequest, ForkRequest, KeyReply, KeySignature, LoadReply, LoadRequest,
-    RecordView, RecordsQuery, RequeueRequest, RetryRequest, RotateRequest, ScoreRequest,
-    SubmitReply, SubmitRequest, TextChunk, TokenReply, TokenRequest, TokenView, UnloadQuery,
-    UnloadReply,
+    ApiError, ApplyReply, BehaviorView, CancelQuery, ChangeMemoryRequest, CompactRequest,
+    CompactionStep, DashboardLink, DecisionRequest, DeploymentsView, DriftReply, FlowSummary,
+    FlowView, FlowsQuery, ForgetReply, ForgetRequest, ForkRequest, KeyReply, KeySignature,
+    LoadReply, LoadRequest, RecordView, RecordsQuery, RequeueRequest, RetryRequest, RotateRequest,
+    ScoreRequest, SubmitReply, SubmitRequest, TextChunk, TokenReply, TokenRequest, TokenView,
+    UnloadQuery, UnloadReply,
 };
 use manes_api::{
     CheckpointReply, DeployRequest, RollbackRequest, UploadReply, UploadRequest, VersionReply,
@@ -141,9 +141,11 @@ impl HostClient {
             .await
     }
 
-    /// Cancels a flow.
-    pub(crate) async fn cancel(&self, flow: FlowId) -> anyhow::Result<()> {
-        self.act(&format!("/v1/flows/{flow}/cancel")).await
+    /// Cancels a flow. With `undo`, its workflows then undo their steps.
+    pub(crate) async fn cancel(&self, flow: FlowId, undo: bool) -> anyhow::Result<()> {
+        let query = CancelQuery { undo: Some(undo) };
+        let path = with_query(&format!("/v1/flows/{flow}/cancel"), &query)?;
+        self.act(&path).await
     }
 
     /// Pauses an agent.

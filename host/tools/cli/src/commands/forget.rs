@@ -1,5 +1,6 @@
 //! `manes forget`: erases everything about one user.
 
+use super::cancel::listed;
 use super::fork::ask_to_continue;
 use super::partitions;
 use crate::args::{ForgetArgs, Global};
@@ -104,6 +105,12 @@ fn contents(reply: &ForgetReply) -> String {
         ),
         format!("  the content of {}", count(reply.bodies, "record")),
     ];
+    if !reply.effects.is_empty() {
+        lines.push(
+            "nothing undoes these writes of the open flows; `manes cancel` does so only before the erasure:".to_owned(),
+        );
+        lines.push(listed(&reply.effects));
+    }
     if !reply.shared_keys.is_empty() {
         lines.push(
             "the user's flows have also changed these keys, which belong to everybody and stay:"

@@ -72,7 +72,7 @@ impl FlowTools {
         tokio::select! {
             ended = self.host.submit(&waiting) => Ok(answer(outcome(&ended?)?)),
             () = cancelled => {
-                self.host.cancel(flow).await?;
+                self.host.cancel(flow, true).await?;
                 Ok(Err("the flow was cancelled".to_owned()))
             }
         }

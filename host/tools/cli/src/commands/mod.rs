@@ -3,6 +3,7 @@
 pub(crate) mod agents;
 pub(crate) mod answer;
 pub(crate) mod backup;
+pub(crate) mod cancel;
 pub(crate) mod compact;
 pub(crate) mod completion;
 pub(crate) mod copy;

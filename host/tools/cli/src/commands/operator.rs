@@ -1,29 +1,18 @@
-//! `manes requeue`, `cancel`, `pause` and `resume`: requests of an operator. If no host is running,
+//! `manes requeue`, `pause` and `resume`: requests of an operator. If no host is running,
 //! they work on the ledger's folder.
 
 use super::dead::{DEAD, find_letter};
 use super::fork;
-use crate::args::{AgentArgs, CancelArgs, Global, RequeueArgs};
+use crate::args::{AgentArgs, Global, RequeueArgs};
 use crate::client::HostClient;
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{context, render};
-use manes_api::{ActivationView, ForkRequest, RequeueRequest, SubmitReply};
-use manes_format::ids::{ActivationId, FlowId};
-use manes_format::record::EndStatus;
-use manes_ledger::Entry;
-use manes_runtime::attempt_record::AttemptRecord;
+use manes_api::{ActivationView, RequeueRequest, SubmitReply};
+use manes_format::ids::ActivationId;
 use manes_runtime::query;
 use manes_workflow::Team;
-use std::time::Duration;
-
-/// How often a command looks whether a cancelled flow has ended.
-const CANCEL_CHECKS: u32 = 50;
-/// The time between two of these looks.
-const CANCEL_INTERVAL: Duration = Duration::from_millis(50);
-/// The longest time to undo a workflow, in milliseconds. It continues after that.
-const UNDO_MS_MAX: u64 = 120_000;
 
 /// Requeues a dead letter, and waits for the end of its flow.
 pub(crate) async fn requeue(global: &Global, args: RequeueArgs) -> anyhow::Result<CommandExit> {
@@ -92,98 +81,6 @@ pub(super) fn print(
         }
         (true, _) => CommandExit::Rejected,
     })
-}
-
-/// Cancels a flow. Its workflows can undo their steps in new flows.
-pub(crate) async fn cancel(global: &Global, args: CancelArgs) -> anyhow::Result<CommandExit> {
-    let flow = manes_runtime::ids::find_flow(&context::reader(global)?, &args.id)?;
-    let host = match args.undo {
-        true => HostClient::open(global).await?,
-        false => HostClient::open_idle(global).await?,
-    };
-    let work = async {
-        host.cancel(flow).await?;
-        let unfinished = unfinished_workflows(global, flow).await?;
-        let mut undone = Vec::new();
-        for (activation, request) in unfinished.iter().filter(|_| args.undo) {
-            undone.push(host.fork(*activation, request).await?);
-        }
-        anyhow::Ok((unfinished, undone))
-    };
-    let done = work.await;
-    host.close().await?;
-    let (unfinished, undone) = done?;
-    if global.json {
-        print_line!("{}", serde_json::json!({ "cancelled": flow }));
-    } else {
-        print_line!("flow {} cancelled", flow.short());
-    }
-    for reply in &undone {
-        let outcome = super::run::outcome(reply)?;
-        for activation in outcome.flow.failures() {
-            print_note!(
-                "{}: {}",
-                activation.agent,
-                render::plain(&activation.message)
-            );
-        }
-    }
-    for (activation, ForkRequest { call, answer, .. }) in unfinished.iter().filter(|_| !args.undo) {
-        let answer = answer.clone().unwrap_or_default();
-        print_note!(
-            "its workflow was not undone; this does it: manes fork {} --call {call} --answer '{answer}' --yes",
-            activation.short()
-        );
-    }
-    Ok(CommandExit::Done)
-}
-
-/// The workflows that a cancelled flow has left unfinished and that can undo steps, each with the answer that makes them do
-/// it: the call for which they waited fails.
-async fn unfinished_workflows(
-    global: &Global,
-    flow: FlowId,
-) -> anyhow::Result<Vec<(ActivationId, ForkRequest)>> {
-    let mut record = query::gather(&context::reader(global)?, flow)?;
-    for _ in 0..CANCEL_CHECKS {
-        if !record.open || !record.attempts.iter().any(can_undo) {
-            break;
-        }
-        tokio::time::sleep(CANCEL_INTERVAL).await;
-        record = query::gather(&context::reader(global)?, flow)?;
-    }
-    let request = |attempt: &AttemptRecord| {
-        let parked = attempt.parked?;
-        let has_ended = |call: &Entry| {
-            let envelope = &call.envelope;
-            envelope.parent.is_none() && envelope.call >= Some(parked.call)
-        };
-        let is_left = attempt.status() == Some(EndStatus::Cancelled)
-            && !attempt.calls.iter().any(has_ended)
-            && can_undo(attempt);
-        let case = if parked.is_question {
-            "failed"
-        } else {
-            "invalid"
-        };
-        let answer = serde_json::json!({ "err": { case: "the flow was cancelled" } });
-        let request = ForkRequest {
-            call: parked.call,
-            answer: Some(answer),
-            with_workflow: false,
-            repeat_writes: true,
-            wait_ms: Some(UNDO_MS_MAX),
-        };
-        is_left.then_some((attempt.start.envelope.activation?, request))
-    };
-    Ok(record.attempts.iter().filter_map(request).collect())
-}
-
-/// True if the attempt executes a workflow with steps that can be undone.
-fn can_undo(attempt: &AttemptRecord) -> bool {
-    attempt
-        .workflow()
-        .is_some_and(|workflow| workflow.can_undo())
 }
 
 /// Pauses or resumes an agent.

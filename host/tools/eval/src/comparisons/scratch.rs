@@ -128,7 +128,7 @@ impl Scratch {
         let flow = self.follow(root).await;
         let _may_have_ended = self
             .host
-            .cancel(root.envelope.flow.unwrap_or_default(), PRINCIPAL)
+            .cancel_without_undoing(root.envelope.flow.unwrap_or_default(), PRINCIPAL)
             .await;
         self.host.stop().await.and(flow)
     }

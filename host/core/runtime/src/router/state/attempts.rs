@@ -2,11 +2,13 @@
 
 use super::RouterState;
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
+use crate::activation::undoing;
 use manes_engine::recorded::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
-use manes_format::record::{AnswerStatus, EndStatus};
+use manes_format::record::{AnswerStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
+use manes_policy::classifier::MODELS;
 use std::cmp::Reverse;
 
 impl RouterState {
@@ -35,6 +37,13 @@ impl RouterState {
             work.start = Some(entry.index);
             work.first_start = work.first_start.or(work.start);
             work.deployment = envelope.deployment.unwrap_or_default();
+            if let Some(agent) = self.agents.get(name).filter(|agent| agent.is_workflow) {
+                work.can_undo |= agent.can_undo;
+                self.flows.note_workflow(&work.flow);
+                if work.is_undoing {
+                    self.tasks.with(|tasks| tasks.resume(&id));
+                }
+            }
         }
         if let Some(agent) = self.agents.get_mut(name) {
             agent.has_started(&id, &mut self.works);
@@ -49,6 +58,15 @@ impl RouterState {
         if let Some(work) = work {
             work.lacks_budget = false;
             work.add_call(entry);
+            let envelope = &entry.envelope;
+            let function = envelope.function.as_deref().unwrap_or_default();
+            if envelope.kind() == RecordKind::Intent
+                && envelope.parent.is_none()
+                && envelope.is_write()
+                && !function.starts_with(MODELS)
+            {
+                self.flows.note_write(&work.flow);
+            }
         }
     }
 
@@ -67,8 +85,8 @@ impl RouterState {
         work.earlier.push(entry.index);
         self.asking.insert(work.id);
         self.due.push(Reverse((until_ns, work.index, work.id)));
-        let (flow, task) = (work.flow, work.task);
-        self.sweep |= self.is_cancelled(&flow, task);
+        let id = work.id;
+        self.check_cancelled(&id);
     }
 
     pub(super) fn waits_for_tasks(&mut self, entry: &Entry) {
@@ -85,8 +103,8 @@ impl RouterState {
             self.due.push(Reverse((until_ns, work.index, work.id)));
         }
         work.lacks_budget = envelope.rule.is_some();
-        let (id, flow, task) = (work.id, work.flow, work.task);
-        self.sweep |= self.is_cancelled(&flow, task);
+        let id = work.id;
+        self.check_cancelled(&id);
         if envelope.rule.is_some() {
             self.asking.insert(id);
             return;
@@ -129,10 +147,7 @@ impl RouterState {
         {
             let is_final = status != Some(AnswerStatus::Counted);
             let mut work = work.clone();
-            if Some(question) == envelope.cause
-                && is_final
-                && !self.is_cancelled(&work.flow, work.task)
-            {
+            if Some(question) == envelope.cause && is_final && !self.must_end(&work) {
                 work.earlier.push(entry.index);
                 self.continue_now(work);
             }
@@ -149,7 +164,7 @@ impl RouterState {
         // A cancellation that was recorded first closes the activation. A later answer has no
         // effect.
         let mut work = work.clone();
-        if self.is_cancelled(&work.flow, work.task) {
+        if self.must_end(&work) {
             return;
         }
         if status == Some(AnswerStatus::GiveUp) {
@@ -181,11 +196,11 @@ impl RouterState {
                 work.calls.extend((!is_needed).then_some(entry.index));
                 work.next_attempt();
                 work.earlier.extend(is_needed.then_some(entry.index));
-                self.sweep |= self.is_cancelled(&work.flow, work.task);
-                self.wait_until(work, envelope.not_before_ns.unwrap_or_default());
+                work.is_undoing |= undoing::is_marked(entry);
+                self.retry_at(work, envelope.not_before_ns.unwrap_or_default());
             }
             // In a cancelled flow, the operator is not asked about unknown outcomes.
-            (Some(mut work), NextStep::AskOperator) if self.is_cancelled(&work.flow, work.task) => {
+            (Some(mut work), NextStep::AskOperator) if self.must_end(&work) => {
                 work.next_attempt();
                 self.sweep = true;
                 self.continue_now(work);

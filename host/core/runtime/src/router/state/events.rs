@@ -26,6 +26,7 @@ impl RouterState {
         if let (Some(task), Some(owner)) = (task, owner) {
             self.tasks
                 .with(|tasks| tasks.start(task, owner, envelope.time_ns));
+            self.spare_if_undoing(&flow, &task, &owner);
             self.count_cost(entry);
         }
         // Attempts of this host count the events that they emit themselves.

@@ -79,7 +79,7 @@ impl RouterState {
         self.flows
             .begin(work.flow, None, event.envelope.user.is_some());
         self.flows.add(work.flow, 1);
-        self.sweep |= self.cancelled.contains(&work.flow);
+        self.sweep |= self.cancelled.contains_key(&work.flow);
         match work.thread {
             Some(_) => self.join_line(work, entry.envelope.time_ns),
             None => self.continue_now(work),

@@ -5,6 +5,7 @@ use super::{AttemptEnd, Router, RouterNote, SharedRouter};
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::activation::recorded_spending::activate_user;
 use crate::activation::replaced;
+use crate::activation::undoing::AfterEnd;
 use crate::activation::{self, ActivationError, AttemptOrder, AttemptTask, Executed, HostContext};
 use crate::router::agent::NextWork;
 use crate::router::arbiter::HostArbiter;
@@ -226,7 +227,7 @@ impl Router {
             )?;
             return Ok(Vec::new());
         }
-        if self.state.is_cancelled(&work.flow, work.task) {
+        if self.state.must_end(&work) {
             return Ok(self.cancelled(&work)?);
         }
         self.spawn(work, deployment, place, false);
@@ -282,17 +283,17 @@ impl Router {
         else {
             return Ok(());
         };
-        let cancelled = self.state.is_cancelled(&work.flow, work.task);
+        let cancelled = self.state.must_end(&work);
         let may_resume = work.resumed < RESUMES_MAX && !cancelled;
         if may_resume && let Some(deployment) = self.continuing_deployment(&work) {
             tracing::info!(agent = work.agent, "resuming an open attempt");
             self.spawn(work, deployment, place, false);
             return Ok(());
         }
-        let status = if cancelled {
-            EndStatus::Cancelled
+        let end = if cancelled {
+            (EndStatus::Cancelled, self.after_cancel(&work, false)?)
         } else {
-            EndStatus::Interrupted
+            (EndStatus::Interrupted, AfterEnd::Nothing)
         };
         tracing::warn!(
             agent = work.agent,
@@ -300,7 +301,7 @@ impl Router {
         );
         let agent = self.state.agents.get(&work.agent);
         let attempts = agent.map_or(1, |agent| agent.attempts);
-        let records = closing::close(&self.context, &work, status, attempts)?;
+        let records = closing::close(&self.context, &work, end, attempts)?;
         self.record(records);
         Ok(())
     }

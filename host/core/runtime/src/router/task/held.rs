@@ -76,9 +76,7 @@ impl Router {
                 .get(&id.activation)
                 .filter(|_| is_left)
                 .is_some_and(|work| {
-                    let waits = !held.open.is_empty()
-                        && !is_over
-                        && !self.state.is_cancelled(&work.flow, work.task);
+                    let waits = !held.open.is_empty() && !is_over && !self.state.must_end(work);
                     // An attempt that began without its last record would record that call a second time.
                     waits || work.calls.len() < held.calls
                 })

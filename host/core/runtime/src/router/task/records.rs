@@ -2,6 +2,7 @@
 
 use super::{Router, RouterNote};
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
+use crate::activation::undoing::AfterEnd;
 use crate::router::closing;
 use crate::router::command::RouterError;
 use crate::router::placement::AttemptPlace;
@@ -9,7 +10,6 @@ use crate::router::state::{RouterAction, UnroutedEvent};
 use crate::workers::AttemptId;
 use manes_engine::attempt::cancelled;
 use manes_format::ids::ActivationId;
-use manes_format::next_step::NextStep;
 use manes_format::record::{AnswerStatus, EndStatus, Envelope, Record, RecordKind};
 use manes_ledger::LedgerError;
 
@@ -76,21 +76,24 @@ impl Router {
             return Ok(Vec::new());
         };
         if work.phase == ActivationPhase::Running {
+            let work = work.clone();
+            let after = self.after_cancel(&work, true)?;
             if let Some((_, attempt)) = self.attempts.remove(&id) {
                 // If the attempt has already ended, its end stays as it is. Work that follows from
                 // it is closed as soon as the router reads it.
-                let _ = attempt.send(());
+                let _ = attempt.send(after);
             }
-            let (number, name) = (work.attempt, work.agent.clone());
+            let (number, name) = (work.attempt, work.agent);
             // A host that has not begun continues no attempt of an earlier host.
             let was_left_open = self.open.extract_if(.., |open| *open == id).count() > 0;
             if was_left_open || self.take_dropped(&name, |dropped| *dropped == id).is_some() {
                 self.resume(id, AttemptPlace::ThisHost)?;
             }
-            self.workers.cancel(AttemptId {
+            let attempt = AttemptId {
                 activation: id,
                 number,
-            });
+            };
+            self.workers.cancel(attempt, after);
             return Ok(Vec::new());
         }
         if matches!(work.phase, ActivationPhase::WaitsForDecision { .. }) {
@@ -106,16 +109,38 @@ impl Router {
         Ok(self.cancelled(&work)?)
     }
 
+    /// What follows the cancelled attempt of an activation. One that `is_running` may make a write that the router has not read yet.
+    pub(super) fn after_cancel(
+        &self,
+        work: &OpenActivation,
+        is_running: bool,
+    ) -> Result<AfterEnd, LedgerError> {
+        if !self.state.must_undo(work) || !(is_running || work.has_written) {
+            return Ok(AfterEnd::Nothing);
+        }
+        let event = self.context.ledger.read(work.index, 1)?;
+        // Each attempt of a fork begins with copied calls, whose settings have no stop.
+        let is_fork = event.iter().any(|event| event.envelope.origin.is_some());
+        Ok(match is_fork {
+            true => AfterEnd::DeadLetter,
+            false => AfterEnd::Undo,
+        })
+    }
+
     pub(super) fn cancelled(&self, work: &OpenActivation) -> Result<Vec<Record>, LedgerError> {
-        let end = (EndStatus::Cancelled, NextStep::Finished);
-        let why = format!("{} before it began", cancelled(work.task.is_some()));
-        self.never_ran(work, end, &why)
+        let after = self.after_cancel(work, false)?;
+        let why = cancelled(work.task.is_some());
+        let why = match after {
+            AfterEnd::Nothing => format!("{why} before it began"),
+            AfterEnd::Undo | AfterEnd::DeadLetter => why.to_owned(),
+        };
+        self.never_ran(work, (EndStatus::Cancelled, after), &why)
     }
 
     pub(super) fn never_ran(
         &self,
         work: &OpenActivation,
-        end: (EndStatus, NextStep),
+        end: (EndStatus, AfterEnd),
         why: &str,
     ) -> Result<Vec<Record>, LedgerError> {
         let event = self.context.ledger.read(work.index, 1)?.into_iter().next();
@@ -153,9 +178,10 @@ impl Router {
             return Ok(());
         };
         tracing::error!(agent = work.agent, "cannot execute an attempt: {why}");
+        let end = (EndStatus::Fault, AfterEnd::DeadLetter);
         let records = match work.start {
-            Some(_) => closing::close(&self.context, work, EndStatus::Fault, work.attempt)?,
-            None => self.never_ran(work, (EndStatus::Fault, NextStep::DeadLetter), why)?,
+            Some(_) => closing::close(&self.context, work, end, work.attempt)?,
+            None => self.never_ran(work, end, why)?,
         };
         self.record(records);
         Ok(())

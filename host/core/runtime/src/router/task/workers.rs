@@ -93,7 +93,10 @@ impl Router {
             {
                 work.phase = ActivationPhase::Running;
                 let work = work.clone();
-                let is_cancelled = self.state.is_cancelled(&work.flow, work.task);
+                let cancelled = self
+                    .state
+                    .must_end(&work)
+                    .then(|| self.after_cancel(&work, true));
                 uncounted.remove(&id.activation);
                 if counted.remove(&id) {
                     self.attempt_ended(&id.activation, id.number, &work.agent, Ok(()))?;
@@ -101,8 +104,8 @@ impl Router {
                 let order = self.order(work, deployment, AttemptPlace::Worker(worker), false);
                 self.workers.adopt(worker, ticket, &order);
                 // Only the worker knows how its calls have ended, so the attempt closes itself.
-                if is_cancelled {
-                    self.workers.cancel(id);
+                if let Some(after) = cancelled.transpose()? {
+                    self.workers.cancel(id, after);
                 }
                 adopted.insert(ticket, (order, last));
             }

@@ -194,10 +194,10 @@ impl Counterpart {
                     restarts,
                     text,
                 }) => self.show(call, restarts, &text),
-                Some(AttemptMessage::Cancel) => self
+                Some(AttemptMessage::Cancel(after)) => self
                     .route
                     .outgoing
-                    .send(ToWorker::Cancel(self.route.ticket)),
+                    .send(ToWorker::Cancel(self.route.ticket, after)),
                 Some(AttemptMessage::Dropped) => return Ok(Stay::Ended(Executed::Dropped)),
                 Some(AttemptMessage::Failed(why)) => return Err(ActivationError::Attempt(why)),
             }

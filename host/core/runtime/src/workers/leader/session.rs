@@ -195,7 +195,7 @@ impl Session {
                 Ok(counterpart) => {
                     let adoption = Adoption {
                         has_arrived,
-                        is_cancelled: false,
+                        cancelled: None,
                     };
                     adopted.insert(ticket, adoption);
                     self.spawn(ticket, std::future::ready(Ok(counterpart)));
@@ -218,8 +218,10 @@ impl Session {
         let mut others = Vec::new();
         while let Ok(order) = inbox.try_recv() {
             match order {
-                WorkerOrder::Cancel(ticket) if let Some(adoption) = adopted.get_mut(&ticket) => {
-                    adoption.is_cancelled = true;
+                WorkerOrder::Cancel(ticket, after)
+                    if let Some(adoption) = adopted.get_mut(&ticket) =>
+                {
+                    adoption.cancelled = Some(after);
                 }
                 order => others.push(order),
             }
@@ -271,8 +273,8 @@ impl Session {
                 ticket,
                 Counterpart::send(self.route(ticket, outgoing), *order),
             ),
-            WorkerOrder::Cancel(ticket) => {
-                self.handle(FromWorker::Attempt(ticket, AttemptMessage::Cancel))
+            WorkerOrder::Cancel(ticket, after) => {
+                self.handle(FromWorker::Attempt(ticket, AttemptMessage::Cancel(after)))
             }
             WorkerOrder::Prove(tasks, reply) => {
                 self.ordered_proofs += 1;

@@ -3,6 +3,7 @@
 use super::deployments::Refusal;
 use super::link::AttemptLink;
 use super::{RunningAttempt, Worker, WorkerEnd};
+use crate::activation::undoing::AfterEnd;
 use crate::activation::{self, ActivationError, Executed};
 use crate::proof::{ProofError, ProvenTasks};
 use crate::workers::message::{AttemptMessage, FromWorker, PrepareMessage, Ticket, ToWorker};
@@ -107,15 +108,15 @@ impl Connection {
                     running.link.take_reply(number, reply);
                 }
             }
-            ToWorker::Cancel(ticket) => {
+            ToWorker::Cancel(ticket, after) => {
                 match self.queue.iter().position(|(queued, _)| *queued == ticket) {
                     Some(place) => {
                         let (_, task) = self.queue.remove(place);
-                        self.begin(ticket, *task, true);
+                        self.begin(ticket, *task, Some(after));
                     }
                     None => {
                         if let Some(running) = self.worker.state().attempts.get_mut(&ticket) {
-                            running.cancel();
+                            running.cancel(after);
                         }
                     }
                 }
@@ -179,12 +180,12 @@ impl Connection {
                 .and_then(|agent| self.worker.slots.shortage(&agent.name, None, task.slots))
             {
                 Some(_) => self.queue.push((ticket, task)),
-                None => self.begin(ticket, *task, false),
+                None => self.begin(ticket, *task, None),
             }
         }
     }
 
-    fn begin(&self, ticket: Ticket, message: TaskMessage, is_cancelled: bool) {
+    fn begin(&self, ticket: Ticket, message: TaskMessage, after_cancel: Option<AfterEnd>) {
         self.outgoing.send(FromWorker::Began(ticket));
         let (attempt, last, slots) = (message.attempt, message.last, message.slots);
         let deployment = self.deployments.get(&message.deployment).cloned();
@@ -220,9 +221,9 @@ impl Connection {
             .map(|(text, flow)| text.reader(flow));
         let (cancel, cancelled) = oneshot::channel();
         let mut cancel = Some(cancel);
-        cancel
-            .take_if(|_| is_cancelled)
-            .map(|cancel| cancel.send(()));
+        if let Some(after) = after_cancel {
+            let _is_received = cancel.take().map(|cancel| cancel.send(after));
+        }
         let (worker, system, own) = (
             Arc::downgrade(&self.worker),
             self.worker.deployments.system.clone(),

@@ -245,7 +245,7 @@ impl Pieces {
             && let Err(error) = self
                 .state
                 .host
-                .cancel_if_open(flow, &self.client.name)
+                .client_has_left(flow, &self.client.name)
                 .await
         {
             tracing::warn!(%flow, "a client has left, and its flow cannot be cancelled: {error}");
