@@ -2,7 +2,7 @@
 //! and agents. Method: roles with a scripted model, in real hosts.
 
 use crate::cli::cmd::Cmd;
-use crate::cli::desk::{Desk, component};
+use crate::cli::desk::Desk;
 use serde_json::{Value, json};
 
 const MANIFEST: &str = r#"
@@ -159,48 +159,4 @@ fn a_score_belongs_to_its_flow() {
         .ok();
     let left = Cmd::reading(&desk).args(["score"]).json();
     assert_eq!(left, json!([]));
-}
-
-#[test]
-fn a_cancelled_workflow_can_undo_its_steps() {
-    let shop = component("shop");
-    let desk = Desk::new(&format!(
-        r#"
-[workflow.refund]
-steps = [
-  {{ do = "shop/refund", with = ["event.order"], undo = "shop/charge" }},
-  {{ do = "people/boss", with = ["event"] }},
-]
-[people.boss]
-[capability.shop]
-component = {shop:?}
-directories = [{{ host = "shop", guest = "/shop", access = "read-write" }}]
-"#
-    ));
-    std::fs::create_dir(desk.folder().join("shop")).expect("a folder");
-    let bookings = || {
-        let text = std::fs::read_to_string(desk.folder().join("shop/bookings.csv"));
-        let text = text.expect("the bookings");
-        let kind = |line: &str| line.split(',').nth(1).map(str::to_owned);
-        text.lines().filter_map(kind).collect::<Vec<String>>()
-    };
-    let cancel = |options: &[&str]| {
-        let waiting = run(&desk, &["refund", r#"{"order":"A7"}"#]);
-        let flow = waiting["flow"].as_str().expect("an id").to_owned();
-        Cmd::manes(&desk)
-            .args(["cancel", &flow])
-            .args(options)
-            .ok()
-            .stderr
-    };
-    let advice = cancel(&[]);
-    assert!(
-        advice.contains("was not undone; this does it: manes fork"),
-        "{advice}"
-    );
-    assert_eq!(bookings(), ["refund"]);
-    let undone = cancel(&["--undo"]);
-    assert!(undone.contains("undone by shop/charge"), "{undone}");
-    assert_eq!(bookings(), ["refund", "refund", "charge"]);
-    Cmd::reading(&desk).arg("verify").ok();
 }

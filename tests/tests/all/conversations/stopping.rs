@@ -6,6 +6,10 @@ use crate::cli::cmd::until;
 use crate::front_door::client;
 use crate::users::manes;
 use serde_json::json;
+use std::time::Duration;
+
+/// No record shows that a host has ignored a closed stream.
+const NOTICING: Duration = Duration::from_millis(500);
 
 pub(super) fn until_asked(shop: &Shop, count: usize) {
     until("a request to the model", || {
@@ -35,6 +39,50 @@ fn closing_a_stream_cancels_its_turn_unless_it_can_be_resumed() {
     shop.go.add();
     shop.until_idle();
     assert_eq!(shop.tools.calls().len(), 3);
+}
+
+#[test]
+fn closing_a_stream_cancels_no_workflow_that_has_written() {
+    let steps = r#"[workflow.faq]
+steps = [
+  { name = "first", do = "shop/refund", input = { order = "A" } },
+  { do = "clerk", with = "event" },
+  { name = "second", do = "shop/refund", input = { order = "B" } },
+]"#;
+    let shop = Shop::new("", steps);
+    let [_, chats @ ..] = submissions("faq", "slowly");
+    for (count, (path, body)) in chats.iter().enumerate() {
+        let stream = shop.ada.post(path, body);
+        until("the write", || {
+            (shop.tools.calls().len() > count).then_some(())
+        });
+        drop(stream);
+    }
+    std::thread::sleep(NOTICING);
+    shop.go.add();
+    shop.until_idle();
+    assert_eq!(shop.tools.calls().len(), 2 * chats.len());
+}
+
+#[test]
+fn closing_a_stream_cancels_no_turn_that_waits_for_people() {
+    let shop = Shop::new(" ask leads", "[chat]\ncancel_on_close = true");
+    let questions = || {
+        shop.staff
+            .get("/v1/decisions")
+            .json(200)
+            .as_array()
+            .unwrap()
+            .len()
+    };
+    let [_, chats @ ..] = submissions("clerk", "pay");
+    for (count, (path, body)) in chats.iter().enumerate() {
+        let stream = shop.ada.post(path, body);
+        until("the question", || (questions() > count).then_some(()));
+        drop(stream);
+    }
+    std::thread::sleep(NOTICING);
+    assert_eq!(questions(), chats.len());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::server::NatsServer;
 use super::{manes, manifest, run};
 use crate::cli::desk::{Desk, Up};
+use crate::models::mock::Mock;
 use manes_ledger::PROTOCOL;
 use serde_json::{Value, json};
 
@@ -73,6 +74,24 @@ fn every_change_of_the_project_waits_for_the_last_upgrade() {
         command("deploy").ok();
     });
     assert!(deployments(&desk, &ledger) > before);
+}
+
+#[test]
+fn a_cancellation_that_undoes_waits_for_the_last_upgrade() {
+    let (server, shop) = (NatsServer::start(""), Mock::obliging(&["pay", "unpay"]));
+    let steps = r#"[{ do = "shop/pay", undo = "shop/unpay" }, { do = "people/boss" }]"#;
+    let workflow = format!("[workflow.work]\nsteps = {steps}\n[people.boss]\n");
+    let desk = Desk::new(&(workflow + &shop.server("shop")));
+    let ledger = server.ledger("", "orders");
+    let command = |words: &str| manes(&desk, &ledger).args(words.split(' '));
+    let _up = Up::ready(command("up"));
+    let waiting = command("run work {} --json").run().json();
+    let cancel = || command("cancel").arg(waiting["flow"].as_str().unwrap());
+    beside_a_host(&server, last_release(), || {
+        cancel().refuses(1, &["elder", "--no-undo"]);
+    });
+    cancel().ok();
+    assert_eq!(shop.calls().len(), 2);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //!
 //! Method: roles with a scripted model in real hosts. The tools are on an MCP server that lists its calls.
 
+mod cancelling;
 mod doubts;
 mod forks;
 mod undoing;
