@@ -51,7 +51,8 @@ pub fn status_in(ended: &str) -> EndStatus {
 }
 
 /// True if a call that ended with this status was stopped before it was made.
-pub(super) const fn was_not_made(status: EndStatus) -> bool {
+#[must_use]
+pub const fn was_not_made(status: EndStatus) -> bool {
     matches!(
         status,
         EndStatus::Denied | EndStatus::Interrupted | EndStatus::Retry

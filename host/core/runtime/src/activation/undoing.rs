@@ -8,6 +8,7 @@ use manes_engine::attempt::{AttemptResult, cancelled};
 use manes_engine::deploy::{Deployment, DeploymentBody, SECTION_SETTING};
 use manes_engine::journal::UNDO;
 use manes_engine::recorded::bodies::{CallBody, EndBody};
+use manes_engine::recorded::ends::{ending, was_not_made};
 use manes_engine::recorded::prior_calls::{PriorCalls, starts_tasks};
 use manes_format::cbor::Item;
 use manes_format::next_step::NextStep;
@@ -202,13 +203,17 @@ fn reason(earlier: &[Entry], end: &Entry) -> String {
     let Some(intent) = own().rfind(|entry| is_intent(entry) && entry.envelope.is_write()) else {
         return why;
     };
-    let settles = |Entry { envelope, .. }: &Entry| {
-        [envelope.cause, envelope.earlier].contains(&Some(intent.leaf))
-            && envelope.kind() == RecordKind::Outcome
-            && matches!(
-                envelope.call_status(),
-                Some(CallStatus::Returned | CallStatus::Reused | CallStatus::Denied)
-            )
+    let settles = |entry: &Entry| {
+        let envelope = &entry.envelope;
+        let is_known = matches!(
+            envelope.call_status(),
+            Some(CallStatus::Returned | CallStatus::Reused | CallStatus::Denied)
+        );
+        envelope.kind() == RecordKind::Outcome
+            && match envelope.cause == Some(intent.leaf) {
+                true => is_known || ending(entry).is_some_and(was_not_made),
+                false => is_known && envelope.earlier == Some(intent.leaf),
+            }
     };
     match intent.envelope.call {
         Some(call) if !own().any(settles) => {
