@@ -164,8 +164,11 @@ pub struct PolicyReply {
     /// Allowed calls for which the other grants would add, remove or change an approval.
     #[serde(default)]
     pub approvals: Vec<PolicyDifference>,
-    /// Reasons why some calls could not be compared.
+    /// Reasons why some calls could not be compared, such as other steps of their workflow.
     pub missing: Vec<String>,
+    /// Other changes that were not judged, such as prompts, models and budgets.
+    #[serde(default)]
+    pub unchecked: Vec<String>,
 }
 
 /// A call, an event or an attempt about which other grants decide differently.

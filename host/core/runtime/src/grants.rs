@@ -5,6 +5,7 @@
 
 mod compare;
 mod suggest;
+mod unchecked;
 
 pub use compare::compare;
 pub use suggest::suggest;

@@ -1,6 +1,6 @@
 //! Finds the recorded calls and events about which another manifest decides differently.
 
-use super::{ReplayedAttempt, ReplayedFlow};
+use super::{ReplayedAttempt, ReplayedFlow, unchecked};
 use crate::attempt_record::AttemptRecord;
 use crate::manifest::Manifest;
 use manes_api::{PolicyDifference, PolicyReply};
@@ -9,10 +9,12 @@ use manes_policy::grants::{Catalog, Decision};
 use manes_policy::toml::quoted;
 
 /// Checks the calls and events of a flow against `manifest`. With `agent`, only those of one agent.
+/// `present` is the manifest of the project, which shows what else `manifest` changes.
 #[must_use]
 pub fn compare(
     replayed: ReplayedFlow<'_>,
     (manifest, catalog): (&Manifest, &Catalog),
+    present: Option<&Manifest>,
     agent: Option<&str>,
 ) -> PolicyReply {
     let mut reply = PolicyReply {
@@ -21,12 +23,19 @@ pub fn compare(
         allowed: Vec::new(),
         approvals: Vec::new(),
         missing: replayed.missing,
+        unchecked: Vec::new(),
     };
     let is_wanted =
         |replayed: &&ReplayedAttempt<'_>| agent.is_none_or(|only| only == replayed.attempt.agent());
+    let mut attempts = Vec::new();
     for replayed in replayed.attempts.iter().filter(is_wanted) {
         check(replayed, (manifest, catalog), &mut reply);
+        let steps = unchecked::other_steps(replayed.attempt, manifest);
+        let steps = steps.filter(|steps| !reply.missing.contains(steps));
+        reply.missing.extend(steps);
+        attempts.push(replayed.attempt);
     }
+    reply.unchecked = unchecked::changes(&attempts, manifest, present);
     reply
 }
 

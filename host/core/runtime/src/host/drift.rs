@@ -141,7 +141,7 @@ fn compare(
 }
 
 /// The keys for all agents in which two manifests differ.
-pub(super) fn changed_settings(ours: &Manifest, theirs: &Manifest) -> Vec<&'static str> {
+pub(crate) fn changed_settings(ours: &Manifest, theirs: &Manifest) -> Vec<&'static str> {
     let is_edited = |path: &Path| {
         ours.stored_file(path)
             .is_some_and(|stored| theirs.read_file(path).is_ok_and(|text| text != stored))

@@ -53,6 +53,7 @@ mod versioning;
 
 pub use approvals::ApprovalAnswer;
 pub use drift::ManifestDrift;
+pub(crate) use drift::changed_settings;
 pub use error::HostError;
 pub use folder_grants::ProtectedFolders;
 pub use loading::{ApplyOutcome, LoadOutcome};

@@ -123,6 +123,8 @@ pub(crate) async fn policy(
         let manifest = Manifest::parse(&manifest, &host.manifest().folder).map_err(refused)?;
         let catalog = runtime.block_on(host.catalog_for(&manifest));
         manifest.check_rules(&catalog).map_err(refused)?;
+        // Read in the same way, so that only the texts can differ. A host that took its agents from a ledger has none.
+        let present = Manifest::parse(host.manifest().text(), &manifest.folder).ok();
         let record = gather(&records, &id)?;
         let mut replayer = replayer(host.engine(), None)?;
         let replayed = grants::replay_flow(&mut replayer, &records, &record, || {});
@@ -130,6 +132,7 @@ pub(crate) async fn policy(
         Ok(Json(grants::compare(
             replayed,
             (&manifest, &catalog),
+            present.as_ref(),
             agent.as_deref(),
         )))
     };

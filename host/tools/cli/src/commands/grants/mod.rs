@@ -61,8 +61,8 @@ async fn replay_flow<'a>(
     Ok(grants::replay_flow(&mut replayer, reader, record, step).await)
 }
 
-fn print_missing(replayed: &ReplayedFlow<'_>) {
-    for reason in &replayed.missing {
+fn print_missing(reasons: &[String]) {
+    for reason in reasons {
         print_note!("{}", render::plain(reason));
     }
 }
@@ -80,7 +80,7 @@ async fn suggest(global: &Global, args: &SuggestArgs) -> anyhow::Result<CommandE
     };
     let record = manes_runtime::ids::gather(&reader, &id)?;
     let replayed = replay_flow(&reader, &record).await?;
-    print_missing(&replayed);
+    print_missing(&replayed.missing);
     let manifest = Manifest::read(&global.manifest).ok();
     let subject = replay::subject(&reader, &id)?;
     let mut calls = replayed.attempts.iter().flat_map(|attempt| &attempt.calls);
@@ -137,9 +137,11 @@ pub(crate) async fn policy(
         )));
     }
     let replayed = replay_flow(&reader, &record).await?;
-    print_missing(&replayed);
     let catalog = super::tools::schemas(global, &manifest).await?;
-    let reply = grants::compare(replayed, (&manifest, &catalog), agent);
+    let present = Manifest::read(&global.manifest).ok();
+    let reply = grants::compare(replayed, (&manifest, &catalog), present.as_ref(), agent);
+    print_missing(&reply.missing);
+    print_missing(&reply.unchecked);
     for denied in &reply.denied {
         let name = &denied.agent;
         if !manifest.agent.contains_key(name) {
@@ -174,8 +176,12 @@ pub(crate) async fn policy(
                 help.unwrap_or_default()
             );
         }
+        let rest = match reply.missing.is_empty() && reply.unchecked.is_empty() {
+            true => "",
+            false => ", but not everything was checked",
+        };
         print_line!(
-            "{} of {} calls and events would have been denied",
+            "{} of {} calls and events would have been denied{rest}",
             reply.denied.len(),
             reply.judged
         );
