@@ -1,5 +1,6 @@
 //! Flows, with their events, activations and calls.
 
+use crate::AnswerView;
 use crate::QuestionView;
 use crate::ScoreView;
 use manes_format::ids::{ActivationId, Digest, FlowId};
@@ -161,6 +162,22 @@ pub struct CallView {
     pub said: Option<SaidView>,
 }
 
+/// A call that people have approved or refused, or for which the time has run out.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ApprovalView {
+    /// Leaf hash of the question.
+    #[schemars(with = "String")]
+    pub question: Digest,
+    /// The call in words, such as the name of a tool.
+    pub about: String,
+    /// The arguments that the people saw.
+    pub arguments: serde_json::Value,
+    /// The deciding answer. Its `by` names all who approved, and is empty if nobody answered in time.
+    pub answer: AnswerView,
+    /// Index of the answer's record.
+    pub record: u64,
+}
+
 /// An answer of a model.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct SaidView {
@@ -187,6 +204,9 @@ pub struct ActivationView {
     /// The question for which it waits.
     #[serde(default)]
     pub question: Option<QuestionView>,
+    /// The approvals that were decided, the oldest first. A token needs `--read` for them.
+    #[serde(default)]
+    pub approvals: Vec<ApprovalView>,
     /// Message of the attempt's end.
     pub message: String,
     /// Next step after the attempt: `retry`, `dead-letter`, `question`, or empty.

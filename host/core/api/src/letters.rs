@@ -56,6 +56,12 @@ pub struct DeadLetter {
     /// The messages around the request for which the activation waits, the oldest first.
     #[serde(default)]
     pub conversation: Vec<MessageView>,
+    /// In the list of dead letters: why a retry would be refused.
+    #[serde(default)]
+    pub not_retried: Option<String>,
+    /// In that list: true if a requeue can take the place of the refused retry, and repeats no write.
+    #[serde(default)]
+    pub may_requeue: bool,
 }
 
 impl DeadLetter {
@@ -90,6 +96,9 @@ pub struct QuestionView {
     pub about: String,
     /// The arguments of the tool or capability.
     pub arguments: serde_json::Value,
+    /// True if an approval can change them.
+    #[serde(default)]
+    pub changeable: bool,
     /// The text in which each argument occurs, by the path of the argument. `null` if the agent or its model has
     /// chosen the value.
     pub origins: BTreeMap<String, Option<String>>,

@@ -41,7 +41,7 @@ pub use deployments::{
 pub use error::{ApiError, ErrorCode, error_text};
 pub use events::{FlowOutcome, SubmitReply, SubmitRequest};
 pub use flows::{
-    ActivationView, CallView, CancelQuery, EventView, FlowQuery, FlowStreamQuery, FlowSummary,
+    ActivationView, ApprovalView, CallView, CancelQuery, EventView, FlowQuery, FlowStreamQuery, FlowSummary,
     FlowView, FlowsQuery, ForkView, SaidView, TextChunk,
 };
 pub use host::{DashboardLink, HostView, ManifestView};

@@ -146,6 +146,9 @@ pub struct ModelView {
     pub created: u64,
     /// Always `manes`.
     pub owned_by: String,
+    /// True for the topic that a chat should offer first: one on which no agent publishes, and a workflow if there is one.
+    #[serde(default)]
+    pub preferred: bool,
 }
 
 /// The topics of a client, in the form of OpenAI's list of models.

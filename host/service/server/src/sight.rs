@@ -155,6 +155,7 @@ impl Sight {
         }
         for attempt in &mut flow.activations {
             attempt.calls.clear();
+            attempt.approvals.clear();
             attempt.stderr.clear();
             attempt.stack.clear();
             if has_unstreamed && manifest.workflow.contains_key(&attempt.agent) {
@@ -213,6 +214,7 @@ impl Sight {
 
 fn hide_arguments(question: &mut QuestionView) {
     question.arguments = json!({});
+    question.changeable = false;
     question.origins.clear();
 }
 

@@ -110,13 +110,13 @@ fn every_route_needs_a_token_and_the_address_of_the_dashboard() {
             "",
         );
         assert_eq!(status, 422, "{method} {path} from another page");
-        // The page itself may only replay, chat, answer questions and retry dead letters.
+        // The page itself may only replay, chat, answer questions and handle dead letters.
         let (status, body) = send(&host, method, &path, &authorized(&host, &origin), "{}");
         let is_allowed = path.ends_with("/replay")
             || path.ends_with("/policy")
             || path.ends_with("/case")
             || path.ends_with("/score")
-            || path.ends_with("/retry")
+            || path.starts_with("/v1/dead-letters/")
             || path == "/v1/runs"
             || path.starts_with("/v1/decisions/");
         assert_eq!(

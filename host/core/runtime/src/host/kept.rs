@@ -13,7 +13,6 @@ use std::collections::BTreeMap;
 
 /// The beginning of its topic, so that no program that follows the original topic takes it for an event.
 const PREFIX: &str = "refused";
-pub(super) const NO_EVENT: &str = "it is a message that could not become an event; send it again without its fault, and give this letter up with `manes dismiss`";
 const TOPIC_BYTES: usize = 200;
 
 impl Host {

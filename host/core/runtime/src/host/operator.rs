@@ -77,7 +77,7 @@ impl Host {
         })?;
         let (agent, flow) = (letter.agent.clone(), letter.flow);
         if agent.is_empty() {
-            return Err(not_dead(super::kept::NO_EVENT));
+            return Err(not_dead(query::NO_EVENT));
         }
         let name = agent.clone();
         self.ask(|reply| RouterCommand::MayRequeue {

@@ -1,6 +1,8 @@
 //! Lists dead letters that were neither requeued nor dismissed, and activations that wait for an answer.
 
 use super::questions;
+use super::remedies::add_remedies;
+use super::requeue::writes_of_tasks;
 use super::view::beginning;
 use crate::attempt_record::{records_of, writes_before_requeue};
 use manes_api::{DeadLetter, WriteView};
@@ -21,7 +23,18 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 /// # Errors
 /// The ledger cannot be read.
 pub fn dead(records: &impl Records) -> Result<Vec<DeadLetter>, LedgerError> {
-    Ok(letters(records, false)?.0)
+    let mut dead = letters(records, false)?.0;
+    for letter in &mut dead {
+        let is_task = |write: &WriteView| write.target == writes::TASK;
+        if letter.writes.iter().any(is_task)
+            && let Some(made) = writes_of_tasks(records, letter)?
+        {
+            letter.writes.extend(made.into_iter().map(write_view));
+            letter.writes.retain(|write| !is_task(write));
+        }
+        add_remedies(records, letter)?;
+    }
+    Ok(dead)
 }
 
 /// Lists all activations that wait for an answer, in ledger order: to approve a call, or to decide about a write
@@ -225,15 +238,17 @@ fn details(
         }
         let mut made = writes_before_requeue(records, &own)?;
         made.extend(writes::of_or_possible(&own));
-        letter
-            .writes
-            .extend(made.into_iter().map(|write| WriteView {
-                target: write.target,
-                arguments: write.arguments.chars().take(REQUEST_CHARS_MAX).collect(),
-                certain: write.is_certain,
-            }));
+        letter.writes.extend(made.into_iter().map(write_view));
     }
     Ok((with_topics(records, dead)?, with_topics(records, waiting)?))
+}
+
+fn write_view(write: writes::Write) -> WriteView {
+    WriteView {
+        target: write.target,
+        arguments: write.arguments.chars().take(REQUEST_CHARS_MAX).collect(),
+        certain: write.is_certain,
+    }
 }
 
 /// A letter with the key of its event.
@@ -333,5 +348,7 @@ fn letter(end: &Record) -> DeadLetter {
         question: None,
         writes: Vec::new(),
         conversation: Vec::new(),
+        not_retried: None,
+        may_requeue: false,
     }
 }

@@ -2,6 +2,7 @@
 
 mod agents;
 mod arguments;
+mod changeable;
 mod conversation;
 mod dead_letters;
 mod end;
@@ -11,6 +12,7 @@ mod left_behind;
 mod open_work;
 mod progress;
 mod questions;
+mod remedies;
 mod requeue;
 mod scores;
 mod search;
@@ -42,6 +44,7 @@ pub use manes_api::{
     DeploymentsView, EventView, FlowSummary, FlowView,
 };
 pub use progress::{Cursor, FlowProgress};
+pub(crate) use remedies::{MOVED_ON, NO_ATTEMPTS, NO_EVENT, has_later_turn, obstacle_to_retry};
 pub use requeue::repeated_by_requeue;
 pub use scores::{score, scores};
 pub use search::FlowSearch;

@@ -1,7 +1,7 @@
 //! Calls that wait until people approve them.
 
 use crate::attempt_record::OpenQuestion;
-use manes_api::{AnswerView, DeadLetter, InputView, QuestionView};
+use manes_api::{AnswerView, ApprovalView, DeadLetter, InputView, QuestionView};
 use manes_engine::content::time::rfc3339;
 use manes_engine::credentials::for_approver;
 use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
@@ -15,6 +15,7 @@ pub(super) fn view(asked: &Entry) -> QuestionView {
     let body = QuestionBody::decode(envelope, for_approver(asked).as_deref()).unwrap_or_default();
     let until = envelope.until_ns.map(rfc3339);
     QuestionView {
+        changeable: super::changeable::is_changeable(envelope, &body),
         about: body.about,
         arguments: body.arguments,
         origins: body.origins,
@@ -56,6 +57,18 @@ pub(super) fn question(question: &OpenQuestion) -> QuestionView {
     }
 }
 
+/// A question with the answer that has decided it.
+pub(super) fn approval((asked, decided): &(Entry, Entry)) -> ApprovalView {
+    let question = view(asked);
+    ApprovalView {
+        question: question.leaf,
+        about: question.about,
+        arguments: question.arguments,
+        answer: answer(decided),
+        record: decided.index,
+    }
+}
+
 /// The activation that waits for an answer to this question.
 pub(super) fn letter(asked: &Entry) -> DeadLetter {
     let envelope = &asked.envelope;
@@ -63,6 +76,8 @@ pub(super) fn letter(asked: &Entry) -> DeadLetter {
     DeadLetter {
         writes: Vec::new(),
         conversation: Vec::new(),
+        not_retried: None,
+        may_requeue: false,
         id: asked.leaf,
         activation: envelope.activation.unwrap_or_default(),
         agent: envelope.agent.clone().unwrap_or_default(),

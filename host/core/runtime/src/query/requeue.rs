@@ -1,13 +1,15 @@
 //! Finds out what a requeue would do a second time.
 
-use super::gather::gather;
+use super::gather::{gather, gather_without_bodies};
 use crate::attempt_record::{AttemptRecord, attempts_of};
 use manes_api::DeadLetter;
 use manes_engine::provider::WASI;
-use manes_engine::recorded::writes::{self, TASK};
+use manes_engine::recorded::writes::{self, TASK, Write};
+use manes_format::ids::ActivationId;
 use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};
+use std::collections::HashMap;
 
 /// The number of characters that are shown of the arguments of a write.
 const ARGUMENT_CHARS_MAX: usize = 200;
@@ -20,6 +22,52 @@ fn announces_file_write(Entry { envelope, .. }: &Entry) -> bool {
         && (function.starts_with("wasi:filesystem/") || function.starts_with("wasi:io/"))
 }
 
+/// The attempts of a letter's agent for its event, and those of their tasks.
+fn attempts_for<'a>(
+    attempts: &'a [AttemptRecord],
+    letter: &DeadLetter,
+) -> (Vec<&'a AttemptRecord>, Vec<&'a AttemptRecord>) {
+    let mut starts = attempts.iter().map(|attempt| &attempt.start.envelope);
+    let start = starts.find(|start| start.activation == Some(letter.activation));
+    let event = start.and_then(|start| start.event);
+    let is_own = |attempt: &&AttemptRecord| {
+        attempt.agent() == letter.agent && attempt.start.envelope.event == event
+    };
+    let own = Vec::from_iter(attempts.iter().filter(is_own));
+    let tasks = own.iter().flat_map(|attempt| &attempt.tasks);
+    let tasks = Vec::from_iter(tasks.filter_map(|first| first.envelope.event));
+    (own, attempts_of(attempts, &tasks))
+}
+
+/// The writes that the tasks of a dead letter have made, or may have made. `None` while one of them still runs.
+pub(super) fn writes_of_tasks(
+    records: &impl Records,
+    letter: &DeadLetter,
+) -> Result<Option<Vec<Write>>, LedgerError> {
+    let flow = gather_without_bodies(records, letter.flow)?;
+    let (_, attempts) = attempts_for(&flow.attempts, letter);
+    if flow.open && attempts.iter().any(|attempt| attempt.end.is_none()) {
+        return Ok(None);
+    }
+    let ids = attempts
+        .iter()
+        .filter_map(|attempt| attempt.start.envelope.activation);
+    let ids = Vec::from_iter(ids);
+    let mut own: HashMap<ActivationId, Vec<Entry>> =
+        ids.iter().map(|id| (*id, Vec::new())).collect();
+    let positions = records.positions(&RecordQuery::Flow(letter.flow))?;
+    records.each_at(&positions, |entry| {
+        if let Some(id) = entry.envelope.activation
+            && let Some(entries) = own.get_mut(&id)
+        {
+            entries.push(entry);
+        }
+    })?;
+    let in_order = ids.iter().filter_map(|id| own.remove(id));
+    let made = in_order.flat_map(|entries| writes::of_or_possible(&entries));
+    Ok(Some(made.collect()))
+}
+
 /// Describes the writes that the agent of a dead letter and its tasks have made for the event, or may have made.
 ///
 /// # Errors
@@ -29,22 +77,14 @@ pub fn repeated_by_requeue(
     letter: &DeadLetter,
 ) -> Result<Vec<String>, LedgerError> {
     let attempts = gather(records, letter.flow)?.attempts;
-    let mut starts = attempts.iter().map(|attempt| &attempt.start.envelope);
-    let start = starts.find(|start| start.activation == Some(letter.activation));
-    let event = start.and_then(|start| start.event);
-    let is_own = |attempt: &&AttemptRecord| {
-        attempt.agent() == letter.agent && attempt.start.envelope.event == event
-    };
-    let own = attempts.iter().filter(is_own);
-    let tasks = own.clone().flat_map(|attempt| &attempt.tasks);
-    let tasks = Vec::from_iter(tasks.filter_map(|first| first.envelope.event));
+    let (own, of_tasks) = attempts_for(&attempts, letter);
     let mut found = Vec::new();
     let mut add = |write: String| {
         if !found.contains(&write) {
             found.push(write);
         }
     };
-    for attempt in own.chain(attempts_of(&attempts, &tasks)) {
+    for attempt in own.into_iter().chain(of_tasks) {
         match writes::of(&attempt.calls) {
             Ok(made) => made
                 .into_iter()

@@ -406,6 +406,7 @@ fn activation(attempt: &AttemptRecord, begin: u64) -> ActivationView {
         }
         .to_owned(),
         question: attempt.question.as_ref().map(questions::question),
+        approvals: attempt.decided.iter().map(questions::approval).collect(),
         message: budget
             .and_then(|wait| wait.rule.clone())
             .unwrap_or(body.message),

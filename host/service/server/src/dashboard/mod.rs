@@ -5,7 +5,7 @@
 //! | `session` | links that work once, and the tokens of browsers |
 //! | `pages` | the files of the pages, which are a part of the program |
 //!
-//! A page uses the same API as the commands, but only to read, to replay, to chat and to answer questions. Other programs and web pages can
+//! A page uses the same API as the commands, but only to read, to replay, to chat, to answer questions and to handle dead letters. Other programs and web pages can
 //! reach this listener too. So each request must name this address as its host, and the API needs a token.
 //! There are no cookies, because a browser sends the cookies of one port to all ports.
 
@@ -156,7 +156,7 @@ fn is_of_pages(path: &str) -> bool {
         parts.as_slice(),
         ["", "v1", "flows", _, "replay" | "policy" | "case" | "score"]
             | ["", "v1", "runs"]
-            | ["", "v1", "dead-letters", _, "retry"]
+            | ["", "v1", "dead-letters", _, "retry" | "requeue" | "dismiss"]
             | ["", "v1", "decisions", _]
     )
 }
@@ -217,7 +217,7 @@ impl DashboardState {
             _ => false,
         };
         if !is_allowed {
-            let message = "the dashboard only reads, replays, retries, chats, scores and answers questions; use the command line";
+            let message = "the dashboard only reads, replays, chats, scores, answers questions and handles dead letters; use the command line";
             return Err(RouteError::new(ErrorCode::Refused, message));
         }
         let mut response = call(&self.api, http::Request::from_parts(head, body)).await;

@@ -14,6 +14,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use manes_api::{ApiError, ErrorCode, ModelList, ModelView, RunEnd, RunEvent};
 use manes_policy::marks::WITHDRAWN;
+use manes_policy::topic::Topic;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -99,17 +100,21 @@ pub(crate) async fn models(
     State(state): State<HostState>,
     client: Principal,
 ) -> Result<Json<ModelList>, RouteError> {
-    let model = |id: String| ModelView {
-        id,
+    let topics = topics(&state.host, &client).await?;
+    let manifest = state.host.manifest();
+    let grants = manifest.agent.values().flat_map(|agent| &agent.publish);
+    let is_inner = |topic: &Topic| grants.clone().any(|grant| grant.matches(topic));
+    let is_workflow = |topic: &&Topic| manifest.workflow.contains_key(&topic.to_string());
+    let mut by_rank = topics.iter().filter(is_workflow).chain(&topics);
+    let preferred = by_rank.find(|topic| !is_inner(topic)).or(topics.first());
+    let model = |topic: &Topic| ModelView {
+        id: topic.to_string(),
         object: "model".to_owned(),
         created: 0,
         owned_by: "manes".to_owned(),
+        preferred: Some(topic) == preferred,
     };
-    let data = topics(&state.host, &client)
-        .await?
-        .iter()
-        .map(|topic| model(topic.to_string()))
-        .collect();
+    let data = topics.iter().map(model).collect();
     Ok(Json(ModelList {
         object: "list".to_owned(),
         data,
