@@ -1,7 +1,6 @@
-// Agents and capabilities: their grants, their work, and their failed events.
+// Agents and capabilities: their grants and their work.
 import { LitElement, html } from './vendor/lit.js';
 import { get, isDivided } from './api.js';
-import './letters.js';
 import { inert } from './value.js';
 import { short } from './words.js';
 
@@ -37,8 +36,7 @@ class Agents extends LitElement {
 
   async load() {
     try {
-      const [deployed, dead, decisions] = await Promise.all([get('deployments'), get('dead-letters'), get('decisions')]);
-      Object.assign(this, { deployed, dead, decisions, error: null });
+      Object.assign(this, { deployed: await get('deployments'), error: null });
     } catch (error) {
       this.error = error;
       this.requestUpdate();
@@ -59,7 +57,7 @@ class Agents extends LitElement {
       ${capabilities.length ? html`<h2>Capabilities</h2><div class="wide" role="region" aria-label="Capabilities" tabindex="0"><table>
         <thead><tr><th>Capability</th><th>Provides</th><th>May use</th><th>Component</th></tr></thead>
         <tbody>${capabilities.map((capability) => this.capability(capability))}</tbody></table></div>` : ''}
-      <manes-letters .decisions=${this.decisions} .dead=${this.dead}></manes-letters>
+      <p class="lead">Events that failed are listed as <a class="link" href="/letters">dead letters</a>.</p>
     </main>`;
   }
 

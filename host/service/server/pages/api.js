@@ -15,8 +15,7 @@ const SEARCH_AGAIN_MS = 2000;
 const MISSING_AGAIN_MS = 3000;
 /** Time that another tab has to answer. */
 const TAB_MS = 300;
-/** Time in which the browser leaves a page. */
-const LEAVING_MS = 2000;
+const NO_ANSWER = 'The host does not answer.';
 
 /** True at the front door, where a person signs in with a token of `manes token create`. */
 export const HAS_OWN_TOKEN = document.querySelector('meta[name=sign-in]').content === 'token';
@@ -97,11 +96,11 @@ async function signIn() {
   if (code) {
     history.replaceState(null, '', location.pathname + location.search);
     const headers = { 'Content-Type': 'application/json' };
-    const answer = await fetch('/v1/session', { method: 'POST', headers, body: JSON.stringify({ code }) });
+    const answer = await reach('/v1/session', { method: 'POST', headers, body: JSON.stringify({ code }) });
     if (answer.ok) ({ token } = await answer.json());
   }
   token ??= await tokenOfOtherTab();
-  if (!token) throw new LinkNeeded('The link was used before, or it has expired.');
+  if (!token) throw new LinkNeeded(code ? 'The link was used before, or it has expired.' : 'This tab is not signed in.');
   sessionStorage.setItem(TOKEN, token);
 }
 
@@ -113,26 +112,25 @@ async function sha256(text) {
 /** Another program can listen at the port of a stopped host. So the host has to prove that it knows the token. */
 async function checkHost() {
   const nonce = crypto.randomUUID();
-  const answer = await fetch(`/v1/session?${nonce}`);
-  const { proofs } = await answer.json();
+  const answer = await reach(`/v1/session?${nonce}`);
+  // A page of another program could read the storage after a reload.
+  sessionStorage.removeItem(TOKEN);
+  const { proofs } = await answer.json().catch(() => { throw new Error(NO_ANSWER); });
   const proof = await sha256(`${await sha256(token)} ${nonce} ${location.host}`);
-  if (!proofs.includes(proof)) throw new LinkNeeded('The host was started again, and does not know this browser any more.');
+  if (!proofs?.includes(proof)) throw new LinkNeeded('The host was started again, and does not know this browser any more.');
   isProven = true;
   sessionStorage.setItem(TOKEN, token);
 }
 
-/** True while the browser leaves or reloads this page. It ends all requests then. */
-let isLeaving = false;
-addEventListener('beforeunload', () => {
-  isLeaving = true;
-  setTimeout(() => { isLeaving = false; }, LEAVING_MS);
-});
-
-function lostConnection() {
-  if (HAS_OWN_TOKEN) return;
-  isProven = false;
-  // A page of another program at this address could read the storage.
-  if (!isLeaving) sessionStorage.removeItem(TOKEN);
+/** Like `fetch`, with an error that people understand. */
+async function reach(path, options) {
+  try {
+    return await fetch(path, options);
+  } catch (error) {
+    if (error.name === 'AbortError') throw error;
+    isProven = HAS_OWN_TOKEN;
+    throw new Error(NO_ANSWER, { cause: error });
+  }
 }
 
 /** Shows the new state of the store. */
@@ -149,14 +147,7 @@ function addMissing(numbers) {
 export async function request(path, options = {}) {
   if (!isProven) await checkHost();
   const headers = { Authorization: `Bearer ${token}`, ...options.headers };
-  let answer;
-  try {
-    answer = await fetch(`/v1/${path}`, { ...options, headers });
-  } catch (error) {
-    if (error.name === 'AbortError') throw error;
-    lostConnection();
-    throw new Error('The host does not answer.', { cause: error });
-  }
+  const answer = await reach(`/v1/${path}`, { ...options, headers });
   addMissing(missingIn(answer));
   if (answer.ok) return answer;
   // A proxy answers with a page of its own.
@@ -192,7 +183,7 @@ export function currentFilter() {
   const { query } = here();
   const show = query.get('show');
   const names = ['user', 'thread', 'score', 'version'].filter((name) => query.get(name)).map((name) => [name, query.get(name)]);
-  return { show: show in FILTERS ? show : 'all', text: query.get('q') ?? '', only: { ...Object.fromEntries(names), ...days() } };
+  return { show: show in FILTERS ? show : 'all', text: query.get('q')?.trim() ?? '', only: { ...Object.fromEntries(names), ...days() } };
 }
 
 export const isUnfiltered = ({ show, text, only }) => show === 'all' && !text && !Object.keys(only).length;
@@ -364,7 +355,6 @@ export async function follow(filter, show) {
     // Without the stream, the page does not notice when the host stops.
     isProven = HAS_OWN_TOKEN;
     if (!document.hidden) {
-      lostConnection();
       store.connected = false;
       changed();
       await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });

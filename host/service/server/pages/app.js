@@ -5,14 +5,15 @@ import { linked, missingBanner } from './partitions.js';
 import { clock, count, duration, headline, many, money } from './words.js';
 import { go, here } from './address.js';
 import { inert } from './value.js';
+import { unsentTexts } from './chat.js';
 import { dayFields } from './period.js';
 import { scoreMark } from './scores.js';
 import { signInForm } from './sign-in.js';
 import './agents.js';
 import './approvals.js';
-import './chat.js';
 import './comparisons.js';
 import './flow.js';
+import './letters.js';
 import './overview.js';
 import './threads.js';
 import './transcript.js';
@@ -30,7 +31,7 @@ function views() {
     ...(hasFlows && { flows: 'Flows', threads: 'Threads' }),
     ...((!scopes || scopes.topics.length > 0) && { chat: 'Chat' }),
     approvals: 'Approvals',
-    ...(readsAll() && { comparisons: 'Comparisons', agents: 'Agents' }),
+    ...(readsAll() && { letters: 'Dead letters', comparisons: 'Comparisons', agents: 'Agents' }),
   };
 }
 
@@ -141,7 +142,9 @@ class App extends LitElement {
     if (!this.ready) return nothing;
     const { view, query } = here();
     const tab = ([name, text]) => html`<a href="/${name}" aria-current=${view === name ? 'page' : nothing}>${text}</a>`;
-    const state = store.connected ? `${count(store.records)} records` : `The host does not answer.${HAS_OWN_TOKEN ? '' : ' If it was started again, `manes dashboard` prints a new link.'}`;
+    const state = store.connected ? `${count(store.records)} records` : 'no connection';
+    const lost = html`<p class="fault" role="alert"><b>The host does not answer.</b> This page continues when it is back.
+      ${HAS_OWN_TOKEN ? '' : html`If it has started at another port, <code>manes dashboard</code> prints a new link.`}</p>`;
     return html`
       <header class="top">
         <a class="brand" href="/${Object.keys(views())[0]}">Manes</a>
@@ -150,8 +153,8 @@ class App extends LitElement {
         ${store.token ? html`<button class="link" title="Signed in as ${store.token.name}" @click=${() => useToken(null)}>Sign out</button>` : ''}
         <button class="quiet" @click=${this.switchTheme} aria-label="Switch between light and dark">◐</button>
       </header>
-      ${missingBanner()}
-      ${this.view(view, query)}`;
+      ${this.view(view, query)}
+      <div class="notices">${store.connected ? missingBanner() : lost}</div>`;
   }
 
   view(name, query) {
@@ -163,11 +166,12 @@ class App extends LitElement {
       case 'threads': return query.has('thread')
         ? html`<manes-transcript .records=${records} .address=${address}></manes-transcript>`
         : html`<manes-threads .records=${records} .address=${address}></manes-threads>`;
-      case 'approvals': return html`<manes-approvals .records=${records} .address=${address}></manes-approvals>`;
+      case 'approvals': return html`<manes-approvals .records=${records} .address=${address} .online=${store.connected}></manes-approvals>`;
+      case 'letters': return html`<manes-letters .records=${records} .address=${address} .online=${store.connected}></manes-letters>`;
       case 'comparisons': return here().id
         ? html`<manes-comparison .address=${location.pathname} .filters=${location.search}></manes-comparison>`
         : html`<manes-comparisons .address=${address}></manes-comparisons>`;
-      case 'chat': return html`<manes-chat .records=${records} .address=${address}></manes-chat>`;
+      case 'chat': return html`<manes-chat .records=${records} .address=${address} .online=${store.connected}></manes-chat>`;
       case 'agents': return html`<manes-agents .records=${records}></manes-agents>`;
       default: return this.flows(query);
     }
@@ -177,7 +181,8 @@ class App extends LitElement {
     if (!(this.error instanceof LinkNeeded)) return html`<p class="alone">This page cannot be shown: ${this.error.message}</p>`;
     if (HAS_OWN_TOKEN) return signInForm(this.error.message);
     return html`<main class="alone"><h1>This page needs a new link</h1><p>${this.error.message}</p>
-      <p>Run <code>manes dashboard</code> in the folder of your project, and open the link that it prints.</p></main>`;
+      <p>Run <code>manes dashboard</code> in the folder of your project, and open the link that it prints.</p>
+      ${unsentTexts().map((text) => html`<p>This message of your chat is not sent yet: <q>${inert(text)}</q></p>`)}</main>`;
   }
 
   flows(query) {
@@ -231,7 +236,7 @@ class App extends LitElement {
   }
 
   async older() {
-    await loadOlderFlows(filter());
+    await loadOlderFlows(filter()).catch((error) => { this.listError = error.message; });
     this.requestUpdate();
   }
 }

@@ -3,12 +3,13 @@ import { LitElement, classMap, html, nothing, svg } from './vendor/lit.js';
 import { download, get, isExported, post, readsAll } from './api.js';
 import { go, threadQuery } from './address.js';
 import { askedCall, askedPeople } from './approvals.js';
+import { changesIn, decisions } from './decisions.js';
 import { askedInput } from './input.js';
 import { callKind as kind, callName, callNumber, callSummary, conversation, functionName, isLog, isModel } from './calls.js';
 import { place } from './place.js';
 import { scoreLine } from './scores.js';
 import { failurePlace, stackList } from './stack.js';
-import { brief, handle, inert, parsed, value } from './value.js';
+import { handle, inert, json, parsed, value } from './value.js';
 import { loadFlow, timed } from './view.js';
 import { waitText } from './waits.js';
 import { linked } from './partitions.js';
@@ -176,6 +177,7 @@ class Flow extends LitElement {
     return html`<article class="flow">
       ${this.head(now)}
       ${failures(this.view.activations).map((equal) => [this.failure(equal.at(-1), equal.length), failurePlace(this.placed(equal.at(-1)))])}
+      ${decisions(this.view.activations)}
       ${this.view.activations.filter((activation) => activation.question).map((activation) => this.question(activation))}
       ${this.view.waits.filter(({ reason }) => reason !== 'approval').map((wait) => html`<p class="asks">${waitText(wait)}</p>`)}
       ${this.graph(now)}
@@ -219,8 +221,9 @@ class Flow extends LitElement {
     };
     const button = (name) => html`<button aria-pressed=${this.command === name} @click=${() => { this.command = this.command === name ? null : name; }}>${name}</button>`;
     const result = events.findLast((event) => event.result);
-    return html`<div class="title"><div><h1>${inert(title.slice(0, 300))}</h1>
-        ${result ? html`<p class="result">${brief(answer(result.data), 240)}</p>` : ''}
+    const changes = changesIn(activations).join(', ');
+    return html`<div class="title"><div><h1>${inert(title.slice(0, 300))}${changes ? html` <mark>approved with ${inert(cut(changes, 200))}</mark>` : ''}</h1>
+        ${result ? html`<p class="result">${answer(result.data, 240)}</p>` : ''}
         <p class="facts">${facts.map((fact, place) => html`${place ? html`<i></i>` : ''}${fact}`)}</p>${scores.map(scoreLine)}</div>
         <div class="does" role="group" aria-label="Do with this flow">
           <button @click=${this.replayAll} ?disabled=${this.replay === 'running' || !readsAll()}>Replay</button>
@@ -257,7 +260,8 @@ class Flow extends LitElement {
     const calls = reports.reduce((sum, report) => sum + report.calls, 0);
     const rest = skipped.length ? html`<span class="dim">${many(skipped.length, 'attempt')} not replayed: ${inert(skipped[0].why)}</span>` : '';
     const native = reports.some((report) => report.native) ? html`<span class="dim">This has checked the calls of a native program and their grants. <code>manes replay --program</code> also runs the program.</span>` : '';
-    if (!differs.length) return html`<b class="good">Identical</b> ${many(reports.length, 'attempt')} and ${many(calls, 'call')} gave the same results again. ${native} ${rest}`;
+    if (!reports.length) return html`<b>Not checked</b> ${rest}`;
+    if (!differs.length) return html`<b class=${skipped.length ? '' : 'good'}>${skipped.length ? 'Partly checked' : 'Identical'}</b> ${many(reports.length, 'attempt')} and ${many(calls, 'call')} gave the same results again. ${native} ${rest}`;
     return html`<b class="bad">Different</b> ${differs.map((report) => html`<span>${report.agent}: ${inert(report.difference)}</span>`)} ${rest}`;
   }
 
@@ -268,7 +272,9 @@ class Flow extends LitElement {
   }
 
   failure({ activation, agent, attempt, message, next_step, status }, times) {
-    const next = { 'dead-letter': `manes retry ${short(activation)}`, question: `manes answer ${short(activation)}` }[next_step];
+    const last = this.view.activations.findLast((other) => other.activation === activation);
+    const letter = readsAll() && html`<a class="link" href="/letters/${short(activation)}">Dead letter</a>`;
+    const next = last.attempt === attempt && { 'dead-letter': letter, question: html`<a class="link" href="/approvals">Decide</a>` }[next_step];
     return html`<p class="fault"><b>${agent}</b> ended as ${status}${times > 1 ? ` ${times} times` : attempt > 1 ? ` in attempt ${attempt}` : ''}: <code>${inert(message)}</code>${next && !isExported() ? html`<span class="dim">${next}</span>` : ''}</p>`;
   }
 
@@ -315,7 +321,7 @@ class Flow extends LitElement {
 
   event({ event, parent }, later) {
     const part = event.at_ns / this.view.total;
-    const said = event.unrouted ? 'no agent subscribes to this topic' : event.erased ? 'erased' : brief(answer(event.data), 84);
+    const said = event.unrouted ? 'no agent subscribes to this topic' : event.erased ? 'erased' : answer(event.data, 84);
     return html`<li class=${classMap({ event: true, later })}><span></span><span class="name"><code>${event.topic}</code></span>
       <div class="time"><span class="said" ${place(part > 0.5 ? { right: percent(1 - part) } : { left: percent(part) })}>${parent ? said : `from ${event.source}`}</span></div></li>`;
   }
@@ -502,10 +508,13 @@ function failures(activations) {
   return [...Map.groupBy(failed, ({ agent, message, status }) => JSON.stringify([agent, status, message])).values()];
 }
 
-/** The interesting part of an event's data. */
-function answer(data) {
+const cut = (text, max) => (text.length > max ? `${text.slice(0, max - 1)}…` : text);
+
+/** The interesting part of an event's data, in one line. */
+function answer(data, max) {
   const content = parsed(data ?? '');
-  return content.answer ?? content.error ?? content.text ?? content;
+  const part = content.answer ?? content.error ?? content.text ?? content;
+  return inert(cut(typeof part === 'string' ? part : json(part), max));
 }
 
 /** Round points in time, at most eight. */

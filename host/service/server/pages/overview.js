@@ -108,6 +108,7 @@ class Overview extends Page {
     };
     return html`${view.complete ? '' : html`<p class="dim" role="status">The host is still counting.</p>`}
       <div class="charts">${MEASURES.map(chartOf)}</div>
+      ${view.total.some(({ failures }) => failures) ? html`<p class="lead">A failure leaves a <a class="link" href="/letters">dead letter</a>, until someone retries or dismisses it.</p>` : ''}
       ${all.length ? this.table(all, by) : html`<p class="lead">No ${by} was active in this period. <a class="link" href="/chat">Chat</a> with an agent to start a flow.</p>`}
       ${view.exact ? '' : html`<p class="dim">Some of these rows ${isDivided() ? 'may be' : 'are'} too low, because more than 100 users or agents were active at once${isDivided() ? ', or because each partition reports only ten agents' : ''}. The totals are exact.</p>`}`;
   }

@@ -1,5 +1,6 @@
 // The base of the pages that show one answer of the host, and read it again when the ledger or the address changes.
 import { LitElement, html } from './vendor/lit.js';
+import { store } from './api.js';
 
 const RELOAD_MS = 1000;
 /** A slow answer is read again only after this multiple of its time. */
@@ -13,7 +14,7 @@ export const Base = /** @type {never} */ (LitElement);
 
 /** @template T */
 export class Page extends Base {
-  static properties = { records: { type: Number }, address: {} };
+  static properties = { records: { type: Number }, address: {}, online: { type: Boolean } };
 
   /** @type {T | undefined} */
   data;
@@ -48,13 +49,19 @@ export class Page extends Base {
     const result = await this.read().then((data) => ({ data, error: '' }), (error) => ({ error: error.message }));
     if (own !== this.reads) return;
     Object.assign(this, result, { took: performance.now() - began });
+    if (!this.error) this.arrived();
     this.requestUpdate();
   }
+
+  /** Called when `data` is new. */
+  arrived() {}
 
   /** @returns {Promise<T>} */
   read() { throw new Error('each page reads its own data'); }
 
+  /** The last error. It lies above what the page already shows, so that nothing moves. The frame reports a host that does not answer. */
   problem() {
-    return this.error ? html`<p class="bad" role="alert">${this.error}</p>` : '';
+    if (!this.error || (this.data && !store.connected)) return '';
+    return html`<p class=${this.data ? 'fault notices' : 'bad'} role="alert">${this.error}</p>`;
   }
 }

@@ -50,7 +50,7 @@ class Rating extends Base {
   /** @param {SubmitEvent & {target: HTMLFormElement}} event */
   explain(event) {
     event.preventDefault();
-    void this.rate(0, String(new FormData(event.target).get('reason')));
+    void this.rate(0, String(new FormData(event.target).get('reason')).trim());
   }
 
   render() {
@@ -58,7 +58,7 @@ class Rating extends Base {
     /** @param {number} score @param {string} text */
     const button = (score, text) => html`<button aria-pressed=${own === score} @click=${() => this.rate(score)}>${text}</button>`;
     return html`<span class="chips" role="group" aria-label="Rate this answer">${button(1, 'Good')}${button(0, 'Bad')}</span>
-      ${this.asksWhy ? html`<form @submit=${this.explain}><input name="reason" aria-label="What was wrong?" placeholder="What was wrong?" autocomplete="off" required>
+      ${this.asksWhy ? html`<form @submit=${this.explain}><input name="reason" aria-label="What was wrong?" placeholder="What was wrong?" autocomplete="off" required pattern=".*\\S.*">
         <button class="run">Add the reason</button></form>` : ''}
       ${this.error && html`<p class="bad" role="alert">The score was not saved: ${inert(this.error)}</p>`}`;
   }

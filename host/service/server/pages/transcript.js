@@ -15,11 +15,16 @@ import { many, money } from './words.js';
 /** A reader who is this close to the end stays at the end. */
 const END_PIXELS = 40;
 
+/** @param {string} name @param {string} pattern It may contain the wildcard `*`. */
+const fits = (name, pattern) => new RegExp(`^${pattern.replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&').replaceAll('*', '.*')}$`, 's').test(name);
+
 /** @extends {Page<Turns>} */
 export class Transcript extends Page {
   /** A browser has few connections, so only one turn streams. @type {{flow: string, lines: import('./turn.js').Lines, stop: AbortController} | undefined} */
   stream;
   isAtEnd = true;
+  /** The topic on which the chat can continue the thread. */
+  topic = '';
 
   get thread() { return here().query.get('thread') ?? ''; }
 
@@ -38,7 +43,10 @@ export class Transcript extends Page {
 
   /** @param {Map<string, unknown>} changed */
   willUpdate(changed) {
-    if (changed.has('address')) this.data = undefined;
+    if (changed.has('address')) {
+      Object.assign(this, { data: undefined, topic: '' });
+      if (here().view === 'threads') this.findTopic().catch(() => { /* The page reports a host that does not answer. */ });
+    }
     super.willUpdate(changed);
   }
 
@@ -46,6 +54,19 @@ export class Transcript extends Page {
   read() {
     const before = here().query.get('before');
     return get(`transcript?${threadQuery(this.thread, this.user, before ? { before } : {})}`);
+  }
+
+  /** Finds the topic of the thread's last message, if this browser may send the next one there. */
+  async findTopic() {
+    const token = /** @type {{name: string, scopes: {users: string[]}} | null} */ (store.token);
+    const { thread, user } = this;
+    // The host would put the name of the token before any other thread without a user.
+    if (token && !user && !thread.startsWith(`${token.name}/`)) return;
+    if (token?.scopes.users.length && !token.scopes.users.some((pattern) => user && fits(user, pattern))) return;
+    /** @type {[{topic: string}[], {data: {id: string}[]}]} */
+    const [[last], { data }] = await Promise.all([get(`flows?${threadQuery(thread, user, { last: 1 })}`), get('models')]);
+    if (thread === this.thread && last && (!token || data.some(({ id }) => id === last.topic))) this.topic = last.topic;
+    this.requestUpdate();
   }
 
   async load() {
@@ -110,7 +131,8 @@ export class Transcript extends Page {
     return html`<main class="page chat"><h1>Thread ${inert(this.thread)}</h1>${this.problem()}
       <div class="filters dim">${this.user ? html`<span>User <a class="link" href="/threads?${new URLSearchParams({ user: this.user })}">${inert(this.user)}</a></span>` : ''}
         ${this.data ? html`<span>${many(turns.length, 'turn')}${cost ? ` for ${money(cost)}` : ''}${earlier || later ? ' on this page' : ''}</span>` : ''}
-        <a class="link" href="/flows?${threadQuery(this.thread, this.user)}">Show as flows</a></div>
+        <a class="link" href="/flows?${threadQuery(this.thread, this.user)}">Show as flows</a>
+        ${this.topic ? html`<a class="link" href="/chat?${threadQuery(this.thread, this.user, { topic: this.topic })}">Continue in the chat</a>` : ''}</div>
       ${this.list(this.data && !turns.length && !later ? none : '')}</main>`;
   }
 }

@@ -28,9 +28,23 @@ const exact = (key, data, context) => {
 /** Reads JSON of the host. */
 export const exactJson = (text) => (/\d{16}/.test(text) ? JSON.parse(text, exact) : JSON.parse(text));
 
+/** A number as the host has written it. */
+class Digits {
+  /** @param {string} text */
+  constructor(text) { this.text = text; }
+}
+
+/** Reads JSON whose values may go back to the host, so that no number changes a digit. `json` writes them. @param {string} text */
+export const literalJson = (text) => JSON.parse(text, (key, data, context) => (
+  typeof data === 'number' && context && context.source !== String(data) ? new Digits(context.source) : data));
+
+/** True for an object or a list that is not empty. @param {unknown} value @returns {value is Record<string, unknown>} */
+export const hasParts = (value) => Boolean(value) && typeof value === 'object' && !(value instanceof Digits) && Object.keys(value).length > 0;
+
 /** JSON text that keeps all digits of large numbers. @param {unknown} value @returns {string} */
 export function json(value) {
   if (typeof value === 'bigint') return String(value);
+  if (value instanceof Digits) return value.text;
   if (Array.isArray(value)) return `[${value.map(json).join(',')}]`;
   return value && typeof value === 'object' ? object(Object.entries(value).map(([name, field]) => [name, json(field)])) : JSON.stringify(value);
 }
@@ -39,7 +53,7 @@ export function json(value) {
 export const object = (fields) => `{${fields.map(([name, text]) => `${JSON.stringify(name)}:${text}`).join(',')}}`;
 
 /** The single values in arguments, with their paths. @param {unknown} value @returns {string[][]} */
-export const singleValues = (value, path = '') => (value && typeof value === 'object' && Object.keys(value).length
+export const singleValues = (value, path = '') => (hasParts(value)
   ? Object.entries(value).flatMap(([name, field]) => singleValues(field, path ? `${path}.${name}` : name))
   : [[path, json(value)]]);
 

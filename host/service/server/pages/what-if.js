@@ -7,6 +7,9 @@ import { many, short } from './words.js';
 
 const FLOWS_MAX = 100;
 
+/** What the reader has chosen and typed. It outlives the element, which ends when another tab is opened. */
+const draft = { change: 'grants' };
+
 class WhatIf extends LitElement {
   static properties = { flow: {}, change: { state: true }, results: { state: true }, progress: { state: true } };
 
@@ -14,7 +17,7 @@ class WhatIf extends LitElement {
 
   constructor() {
     super();
-    this.change = 'grants';
+    this.change = draft.change;
     this.results = [];
   }
 
@@ -27,7 +30,11 @@ class WhatIf extends LitElement {
 
   async connectedCallback() {
     super.connectedCallback();
-    this.manifest = (await get('manifest')).text;
+    try {
+      this.manifest = (await get('manifest')).text;
+    } catch (error) {
+      this.progress = { error: error.message };
+    }
     this.requestUpdate();
   }
 
@@ -40,7 +47,7 @@ class WhatIf extends LitElement {
   async check(last) {
     const field = (name) => this.querySelector(name)?.value;
     const change = { manifest: field('textarea'), agent: field('[name=agent]'), component: field('[name=component]') };
-    const run = { done: 0, all: 1, error: null };
+    const run = { done: 0, all: 1, checked: 0, error: null };
     this.progress = run;
     this.results = [];
     try {
@@ -50,8 +57,10 @@ class WhatIf extends LitElement {
         const found = await this.differences(flow, change);
         // Another run has started, or the page shows another flow.
         if (this.progress !== run) return;
-        this.results = [...this.results, ...found.map((result) => ({ ...result, flow }))];
+        const isNew = ({ text, isUnchecked }) => !isUnchecked || !this.results.some((known) => known.text === text);
+        this.results = [...this.results, ...(found ?? []).filter(isNew).map((result) => ({ ...result, flow }))];
         run.done += 1;
+        run.checked += found ? 1 : 0;
       }
     } catch (error) {
       run.error = error.message;
@@ -59,36 +68,43 @@ class WhatIf extends LitElement {
     this.requestUpdate();
   }
 
+  /** The differences in a flow, and what was not checked. `null` if the change does not concern the flow. */
   async differences(flow, { agent, component, manifest }) {
     if (manifest !== undefined) {
-      const { allowed, approvals, denied, missing } = await post(`flows/${flow}/policy`, { manifest });
+      const { allowed, approvals, denied, missing, unchecked = [] } = await post(`flows/${flow}/policy`, { manifest });
       const advice = (one) => (one.allow_with ? `; allow with: ${one.allow_with}` : '');
       return [
         ...denied.map((one) => ({ ...one, text: `would be denied: ${one.what} (${one.rule})${advice(one)}` })),
         ...allowed.map((one) => ({ ...one, text: `would be allowed: ${one.what} (${one.rule})` })),
         ...approvals.map((one) => ({ ...one, text: `would need ${one.needs_approval ? 'an' : 'no'} approval: ${one.what} (${one.rule})` })),
-        ...missing.map((text) => ({ agent: '', call: null, text })),
+        ...[...missing, ...unchecked].map((text) => ({ agent: '', call: null, text, isUnchecked: true })),
       ];
     }
     const view = flow === this.flow.flow ? this.flow : await get(`flows/${flow}?calls=false`);
-    if (!view.activations.some((activation) => activation.agent === agent)) return [];
+    if (!view.activations.some((activation) => activation.agent === agent)) return null;
     const { reports, skipped } = await post(`flows/${flow}/replay`, { agent, component });
     return [
       ...reports.filter((report) => !report.identical).map((report) => ({ ...report, call: report.divergence.call ?? null, text: report.difference })),
-      ...skipped.map((attempt) => ({ ...attempt, call: null, text: `not replayed: ${attempt.why}` })),
+      ...skipped.map((attempt) => ({ ...attempt, call: null, text: `not replayed: ${attempt.why}`, isUnchecked: true })),
     ];
+  }
+
+  /** Keeps an edit. The earlier results say nothing about it. */
+  edit(name, value) {
+    draft[name] = value;
+    Object.assign(this, { change: draft.change, results: [], progress: null });
   }
 
   render() {
     const agents = [...new Set(this.flow.activations.map((activation) => activation.agent))];
-    const choice = (name, text) => html`<button type="button" aria-pressed=${this.change === name} @click=${() => { this.change = name; this.results = []; this.progress = null; }}>${text}</button>`;
-    return html`<div class="what-if">
-      <p class="lead">Which calls would change? A replay uses the recorded answers and changes nothing. Budgets and limits are not checked.</p>
+    const choice = (name, text) => html`<button type="button" aria-pressed=${this.change === name} @click=${() => this.edit('change', name)}>${text}</button>`;
+    return html`<div class="what-if" @input=${({ target }) => this.edit(target.name, target.value)}>
+      <p class="lead">Which calls would change? A replay uses the recorded answers and changes nothing. It judges grants and rules, and names the other changes.</p>
       <div class="chips" role="group" aria-label="Change">${choice('grants', 'Other grants')}${choice('component', 'Another component')}</div>
       ${this.change === 'grants'
-        ? html`<textarea rows="9" spellcheck="false" aria-label="Manifest" .value=${this.manifest ?? ''}></textarea>`
-        : html`<p class="fields-row"><label>Agent <select name="agent">${agents.map((agent) => html`<option>${agent}</option>`)}</select></label>
-          <label>Component <input name="component" placeholder="/home/ada/hello/new.wasm"></label></p>`}
+        ? html`<textarea name="manifest" rows="9" spellcheck="false" aria-label="Manifest" .value=${draft.manifest ?? this.manifest ?? ''}></textarea>`
+        : html`<p class="fields-row"><label>Agent <select name="agent">${agents.map((agent) => html`<option ?selected=${agent === draft.agent}>${agent}</option>`)}</select></label>
+          <label>Component <input name="component" placeholder="/home/ada/hello/new.wasm" .value=${draft.component ?? ''}></label></p>`}
       <p class="fields-row"><button class="run" @click=${() => this.check(false)}>Check this flow</button>
         <button class="run" @click=${() => this.check(true)}>Check the last ${FLOWS_MAX} flows</button></p>
       <div role="status">${this.summary()}</div>
@@ -97,11 +113,14 @@ class WhatIf extends LitElement {
 
   summary() {
     if (!this.progress) return '';
-    const { all, done, error } = this.progress;
+    const { all, checked, done, error } = this.progress;
     if (error) return html`<pre class="bad">${error.split('\n').map(inert).join('\n')}</pre>`;
-    const flows = done < all ? `${done} of ${many(all, 'flow')} checked` : `${many(all, 'flow')} checked`;
-    if (this.results.length) return html`${flows}, <b class="bad">${many(this.results.length, 'difference')}</b>`;
-    return done < all ? flows : html`${flows}, <b class="good">no difference</b>`;
+    const flows = done < all ? `${done} of ${many(all, 'flow')} checked` : `${many(checked, 'flow')} checked`;
+    const differences = this.results.filter(({ isUnchecked }) => !isUnchecked).length;
+    const rest = differences < this.results.length ? html`<b class="unchecked">Not everything was checked.</b>` : '';
+    if (differences) return html`${flows}, <b class="bad">${many(differences, 'difference')}</b>. ${rest}`;
+    if (rest || done < all || !checked) return rest || flows;
+    return html`${flows}, <b class="good">no difference</b>`;
   }
 
   difference({ activation, agent, attempt, call, flow, text }) {

@@ -1,6 +1,7 @@
 // A run of a workflow, on the drawing of its steps.
 import { LitElement, html, nothing } from './vendor/lit.js';
 import { go } from './address.js';
+import { noteInWords, notesOf } from './decisions.js';
 import { inert } from './value.js';
 import { linked } from './partitions.js';
 import { many } from './words.js';
@@ -13,10 +14,11 @@ class Workflow extends LitElement {
 
   createRenderRoot() { return this; }
 
-  /** The attempts of the workflow itself. */
+  /** The attempts of the workflow itself. After a requeue, those of its last run. */
   get own() {
     const { activations } = this.flow;
-    return activations.filter(({ activation }) => activation === activations[0].activation);
+    const last = activations.findLast(({ agent, event }) => agent === activations[0].agent && event === activations[0].event);
+    return activations.filter(({ activation }) => activation === last.activation);
   }
 
   /** The calls of the workflow itself to a function. */
@@ -78,13 +80,20 @@ class Workflow extends LitElement {
     return failed.length && failed.every(({ begun }) => begun < dismissed) && this.calls('wait').every(({ record }) => record < dismissed);
   }
 
-  state(step, parts) {
+  state(step, parts, notes) {
+    const has = (outcome) => notes.some((note) => note.outcome === outcome);
     const count = (wanted) => parts.filter(({ status }) => status === wanted).length;
     // A step can fail although all its parts are done, as in a lost vote.
     if (step === this.failedStep || this.isReplaced(step, parts)) return 'failed';
+    if (has('not-undone')) return 'not undone';
+    // The parts of a step cannot be told from those of another step with the same target.
+    const isShared = this.flow.workflow.steps.some((other) => other !== step && other.targets.some((target) => step.targets.includes(target)));
+    if (has('skipped') && (!parts.length || isShared) && !has('undone')) return 'skipped';
+    if (has('left-out') && (!parts.length || isShared) && !has('undone')) return 'left out';
     if (!parts.length) return this.flow.status === 'open' ? 'to do' : 'not done';
     if (count('waiting')) return 'waiting';
     if (count('open')) return 'running';
+    if (has('undone')) return has('kept') || this.own.at(-1).status === 'done' ? 'partly undone' : 'undone';
     const dismissed = parts.findLast((part) => part.dismissed);
     if (count('cancelled') || (dismissed && this.isAborted(dismissed))) return 'cancelled';
     return count('done') >= (step.enough ?? parts.length) ? 'done' : 'failed';
@@ -92,13 +101,16 @@ class Workflow extends LitElement {
 
   step(step) {
     const parts = this.parts(step);
-    const state = this.state(step, parts);
+    const notes = notesOf(this.own).filter((note) => note.step === step.name);
+    const state = this.state(step, parts, notes);
+    const outcomes = [...Map.groupBy(notes, noteInWords)].map(([text, equal]) => `${equal.length > 1 ? `${equal.length} times ` : ''}${text}`);
     const first = parts[0]?.record;
     const by = step.targets.join(', ');
     return html`<li><button class="step ${state.replace(' ', '-')}" ?disabled=${first === undefined} @click=${() => go('flows', linked(this.flow.flow), { at: first }, true)}>
       <b>${inert(step.name)}</b> <em>${state}${parts.length > 1 ? `, ${many(parts.length, 'part')}` : ''}</em>
       ${by === step.name ? '' : html`<span>by ${inert(by)}</span>`}
-      ${step.rules.map((rule) => html`<span>${inert(rule)}</span>`)}</button></li>`;
+      ${step.rules.map((rule) => html`<span>${inert(rule.replace(/^undone by /, 'can be $&'))}</span>`)}
+      ${outcomes.map((text) => html`<strong>${inert(text)}</strong>`)}</button></li>`;
   }
 
   render() {

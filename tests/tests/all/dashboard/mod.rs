@@ -6,6 +6,7 @@
 //! clicks. Without Chromium they are skipped.
 
 mod access;
+mod acting;
 mod pages;
 mod text;
 mod workflows;

@@ -176,13 +176,13 @@ fn agents_are_shown_with_their_grants_and_failed_events() {
         "csv.question",
         "capabilities = [\"manes:table/table\"]",
         "a.b reaches no agent",
-        "Dead letters",
-        "manes retry",
     ] {
         assert!(page.contains(words), "{words} is not in: {page}");
     }
     Cmd::manes(&desk).args(["pause", "critic"]).ok();
     browser.until("document.querySelector('main').textContent.includes('paused')");
+    browser.click("dead letters");
+    browser.until("document.querySelector('.remedies .retry:enabled')");
     check_console(&mut browser);
     up.terminate();
 }

@@ -10,14 +10,14 @@ const STEPS: &str = "[...document.querySelectorAll('.step')].map((step) => \
                      `${step.querySelector('b').textContent}: ${step.querySelector('em').textContent}`)";
 
 /// A host with the example in which two of three agents have to agree with a refund.
-struct Refund {
-    up: Up,
-    desk: Desk,
+pub(super) struct Refund {
+    pub(super) up: Up,
+    pub(super) desk: Desk,
 }
 
 impl Refund {
     /// `replies` come before those of the example's model.
-    fn start(replies: &str, edit: impl Fn(String) -> String) -> Self {
+    pub(super) fn start(replies: &str, edit: impl Fn(String) -> String) -> Self {
         let example = repository().join("examples/refund");
         let read = |name| std::fs::read_to_string(example.join(name)).expect("the example");
         let guests = repository().join("guests").display().to_string();
@@ -29,7 +29,7 @@ impl Refund {
         Self { up, desk }
     }
 
-    fn manes(&self, arguments: &[&str]) -> Value {
+    pub(super) fn manes(&self, arguments: &[&str]) -> Value {
         Cmd::manes(&self.desk).args(arguments).json()
     }
 
@@ -44,7 +44,7 @@ impl Refund {
     }
 
     /// Waits until an agent has ended for good, and checks how.
-    fn ends(&self, flow: &str, agent: &str, status: &str) {
+    pub(super) fn ends(&self, flow: &str, agent: &str, status: &str) {
         let ended = until(agent, || {
             let flow = self.manes(&["flow", flow]);
             let last = flow["activations"].as_array()?.iter();
@@ -85,8 +85,8 @@ impl Refund {
 /// The vote has succeeded, and the shop could not close the order.
 const LOCKED: [&str; 4] = [
     "vote: done, 3 parts",
-    "finance: not done",
-    "refund: done",
+    "finance: skipped",
+    "refund: undone",
     "close: failed",
 ];
 
@@ -100,7 +100,11 @@ fn a_run_of_a_workflow_is_shown_on_its_drawing() {
     let Some(steps) = refund.shows(&LOCKED) else {
         return;
     };
-    for words in ["takes 2 of ok = true", "undone by the tool shop/charge"] {
+    for words in [
+        "takes 2 of ok = true",
+        "event.amount was 12",
+        "undone by shop/charge",
+    ] {
         assert!(steps.contains(words), "{words} is not in: {steps}");
     }
 
@@ -144,8 +148,8 @@ fn a_lost_vote_has_failed_although_all_voters_have_answered() {
     refund.ends(&flow, "refund", "done");
     refund.shows(&[
         "vote: failed, 3 parts",
-        "finance: not done",
-        "refund: not done",
+        "finance: left out",
+        "refund: left out",
         "close: done",
     ]);
 }
@@ -166,7 +170,7 @@ fn a_vote_that_an_operator_has_cancelled_has_not_failed() {
 }
 
 /// Replaces the steps of the example.
-fn with_steps(steps: &str) -> impl Fn(String) -> String {
+pub(super) fn with_steps(steps: &str) -> impl Fn(String) -> String {
     move |manifest| {
         let (before, rest) = manifest.split_once("steps = [").expect("steps");
         let (_, after) = rest.split_once("\n]").expect("their end");

@@ -75,14 +75,14 @@ fn a_person_chats_another_approves_on_a_phone_and_the_overview_has_the_cost() {
         "<img src=x>ada asked through token/olga",
     );
     phone.click("Change");
-    enter(&mut phone, "label:nth-of-type(2) textarea", "five");
+    enter(&mut phone, "[data-path=amount]", "five");
     phone.click("Approve with these values");
     sees(
         &mut phone,
         "approval-change",
-        "amount needs a value such as 49",
+        "amount needs a number such as 49",
     );
-    enter(&mut phone, "label:nth-of-type(2) textarea", "20");
+    enter(&mut phone, "[data-path=amount]", "20");
     assert!(shop.calls().is_empty());
     phone.click("Approve with these values");
     sees(&mut phone, "approved", "You have approved shop/refund");

@@ -177,7 +177,7 @@ fn the_dashboard_shows_the_writes_of_a_letter_and_retries_it() {
     let flow = service.emit("A1");
     service.ended(&flow);
     service.after_refund.set(0);
-    browser.click("Agents");
+    browser.click("Dead letters");
     browser.until("document.querySelector('manes-letters')?.textContent.includes('shop/refund')");
     check_accessibility(&mut browser, "dead letters");
     browser.click("Retry all");
