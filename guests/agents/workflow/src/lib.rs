@@ -5,10 +5,10 @@
 use manes_sdk::prelude::*;
 use manes_sdk::{Payload, peers, tasks, tools};
 use manes_workflow::{
-    ANSWER_LOST, CONFIRMED, Outcome, Peer, Performer, TaskEvent, Team, Workflow, changed_arguments,
-    run,
+    ANSWER_LOST, CHANGED, CONFIRMED, Change, Outcome, Peer, Performer, RETURNED, STEP_NOTE, StepNote, TaskEvent, Team, Workflow, run,
 };
 use serde_json::{Value, json};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -17,6 +17,11 @@ const STEPS: &str = "workflow";
 
 /// The attribute in which an inner workflow tells the outer one how people have changed its event.
 const CHANGES: &str = "maneschanges";
+
+/// Takes the place of [`CHANGES`] if the inner workflow has done nothing, because the outer one has to check them first.
+const RETURNED_CHANGES: &str = "manesreturned";
+/// The attribute with which the outer workflow asks for that.
+const CHECKED: &str = "maneschecked";
 
 /// The agent.
 pub struct WorkflowAgent;
@@ -30,9 +35,12 @@ struct Host {
     questions: BTreeSet<String>,
     /// The answers that are texts, but look like a number or a flag.
     numerals: BTreeSet<String>,
-    changes: BTreeMap<String, Value>,
-    changed_input: Option<Value>,
-    own_changes: Option<Value>,
+    changes: BTreeMap<String, Change>,
+    changed_input: Option<Change>,
+    own_changes: Option<Change>,
+    is_checked: bool,
+    /// The schemas of the tools' arguments, once one is needed.
+    schemas: OnceCell<BTreeMap<String, Value>>,
     /// Why the answer of the last call is not whole.
     lost_answer: Option<String>,
 }
@@ -69,9 +77,10 @@ impl Host {
             (_, Err(why)) => return Outcome::Failed(why),
             (_, Ok(event)) => event,
         };
-        let changes = event
-            .extension(CHANGES)
-            .and_then(|json| serde_json::from_str(json).ok());
+        let changes = [(CHANGES, false), (RETURNED_CHANGES, true)].into_iter().find_map(|(name, is_returned)| {
+            let values = serde_json::from_str(event.extension(name)?).ok()?;
+            Some(Change { values, is_returned })
+        });
         self.changes
             .extend(changes.map(|changes| (task.to_owned(), changes)));
         let data = match self.data(event) {
@@ -103,8 +112,33 @@ impl Host {
                     data: Some(rest.to_owned()),
                 })
             }
-            Err(error) => Err(error.explanation()),
+            Err(error) => {
+                if let tools::Error::Denied(why) = &error {
+                    let values = why.strip_prefix(RETURNED).and_then(|json| serde_json::from_str(json).ok());
+                    self.changed_input = values.map(|values| Change { values, is_returned: true });
+                }
+                Err(error.explanation())
+            }
         }
+    }
+
+    /// The text of an output, without the remark of the host about changed arguments.
+    fn without_change<'a>(&mut self, text: &'a str) -> &'a str {
+        let Some(rest) = text.strip_prefix(CHANGED) else {
+            return text;
+        };
+        let mut json = serde_json::Deserializer::from_str(rest).into_iter();
+        let values = json.next().and_then(Result::ok);
+        self.changed_input = values.map(|values| Change { values, is_returned: false });
+        let rest = rest.get(json.byte_offset()..).unwrap_or_default();
+        rest.strip_prefix(". ").unwrap_or(rest)
+    }
+
+    /// The schemas of a tool's arguments, by their names.
+    fn arguments(&self, tool: &str) -> Option<&serde_json::Map<String, Value>> {
+        let schema = |listed: tools::Tool| Some((listed.name, serde_json::from_str(&listed.parameters).ok()?));
+        let all = self.schemas.get_or_init(|| tools::available().into_iter().filter_map(schema).collect());
+        all.get(tool)?.get("properties")?.as_object()
     }
 
     /// Gives a tool such a text as a number or a flag, if its schema demands that.
@@ -115,19 +149,8 @@ impl Host {
                 .as_str()
                 .is_some_and(|text| self.numerals.contains(text))
         };
-        let numerals = Vec::from_iter(fields.filter(|(_, value)| is_numeral(value)));
-        if numerals.is_empty() {
-            return;
-        }
-        let listed = tools::available()
-            .into_iter()
-            .find(|listed| listed.name == tool);
-        let schema: Option<Value> =
-            listed.and_then(|listed| serde_json::from_str(&listed.parameters).ok());
-        for (name, value) in numerals {
-            let field = schema
-                .as_ref()
-                .and_then(|schema| schema.get("properties")?.get(name));
+        for (name, value) in fields.filter(|(_, value)| is_numeral(value)) {
+            let field = self.arguments(tool).and_then(|all| all.get(name));
             let types = field.map(types).unwrap_or_default();
             if !types.is_empty()
                 && !types.contains(&"string")
@@ -160,11 +183,14 @@ fn reason(error: tasks::Error) -> String {
 
 impl Performer for Host {
     fn start(&mut self, events: &[TaskEvent<'_>]) -> Result<Vec<String>, String> {
-        let draft = |TaskEvent { topic, to, data }: &TaskEvent<'_>| {
-            let draft = match data {
+        let draft = |TaskEvent { topic, to, data, is_checked }: &TaskEvent<'_>| {
+            let mut draft = match data {
                 Value::String(text) => Draft::text(*topic, text),
                 other => Draft::new(*topic, "application/json", Payload::Text(other.to_string())),
             };
+            if *is_checked {
+                draft = draft.extension(CHECKED, "true");
+            }
             match to {
                 Some(agent) => draft.to(*agent),
                 None => draft,
@@ -219,21 +245,27 @@ impl Performer for Host {
             false => json!({ "input": input }),
         };
         self.fit(tool, &mut arguments);
-        let output = self.output(tool, &arguments)?;
-        self.changed_input = changed_arguments(&output.text).and_then(|changed| match is_object {
-            true => Some(changed),
-            false => changed.get("input").cloned(),
+        self.changed_input = None;
+        let answer = self.output(tool, &arguments).map(|output| {
+            let text = self.without_change(&output.text);
+            let data = output.data.as_deref().and_then(|data| serde_json::from_str(data).ok());
+            data.unwrap_or_else(|| match serde_json::from_str(text) {
+                Ok(value @ (Value::Object(_) | Value::Array(_))) => value,
+                _ => json!(text),
+            })
         });
-        let data = output.data.as_deref().map(serde_json::from_str);
-        // People return the arguments.
-        if let (false, Some(Ok(Value::Object(fields)))) = (is_object, &data)
-            && let Some(input) = fields.get("input")
-        {
-            return Ok(input.clone());
+        if is_object {
+            return answer;
         }
-        Ok(data
-            .and_then(Result::ok)
-            .unwrap_or_else(|| json!(output.text)))
+        let single = |mut arguments: Value| arguments.get_mut("input").map(Value::take);
+        self.changed_input = self.changed_input.take().and_then(|Change { values, is_returned }| {
+            Some(Change { values: single(values)?, is_returned })
+        });
+        // People return the arguments.
+        answer.map(|answer| match Team::default().asks(tool) {
+            true => single(answer.clone()).unwrap_or(answer),
+            false => answer,
+        })
     }
 
     fn prove(&mut self, tasks: &[String]) -> Result<(), String> {
@@ -249,17 +281,18 @@ impl Performer for Host {
             topic: &topic,
             to: Some(&name),
             data: json!([people, input]),
+            is_checked: false,
         };
         let task = self.start(&[event])?.concat();
         self.questions.insert(task.clone());
         Ok(task)
     }
 
-    fn changes(&mut self, task: &str) -> Option<Value> {
+    fn changes(&mut self, task: &str) -> Option<Change> {
         self.changes.remove(task)
     }
 
-    fn changed_input(&mut self) -> Option<Value> {
+    fn changed_input(&mut self) -> Option<Change> {
         self.changed_input.take()
     }
 
@@ -267,8 +300,20 @@ impl Performer for Host {
         self.lost_answer.take()
     }
 
-    fn pass_on(&mut self, changes: Value) {
-        self.own_changes = Some(changes);
+    fn pass_on(&mut self, change: Change) {
+        self.own_changes = Some(change);
+    }
+
+    fn is_checked(&self) -> bool {
+        self.is_checked
+    }
+
+    fn takes_single_value(&mut self, tool: &str) -> bool {
+        (self.arguments(tool)).is_none_or(|all| all.is_empty() || all.contains_key("input"))
+    }
+
+    fn note(&mut self, note: &StepNote<'_>) {
+        log::trace!("{STEP_NOTE}"; note = json!(note));
     }
 
     fn warn(&mut self, text: &str) {
@@ -292,7 +337,9 @@ impl Agent for WorkflowAgent {
             context::config(STEPS).ok_or_else(|| reject("the setting `workflow` is missing"))?;
         let workflow: Workflow = serde_json::from_str(&steps)
             .map_err(|error| reject(format!("the setting `workflow` is invalid: {error}")))?;
+        let is_inner = event.source.starts_with("agent/");
         let mut host = Host {
+            is_checked: is_inner && event.extension(CHECKED).is_some(),
             flow_number: flow_number(&event),
             name: workflow.team.asks_as.clone().unwrap_or_default(),
             ..Host::default()
@@ -315,11 +362,9 @@ impl Agent for WorkflowAgent {
             Value::String(text) => Draft::text(topic, text),
             answer => Draft::json(topic, &answer)?,
         };
-        Ok(vec![match host
-            .own_changes
-            .filter(|_| event.source.starts_with("agent/"))
-        {
-            Some(changes) => done.extension(CHANGES, changes.to_string()),
+        Ok(vec![match host.own_changes.filter(|_| is_inner) {
+            Some(Change { values, is_returned: true }) => done.extension(RETURNED_CHANGES, values.to_string()),
+            Some(Change { values, .. }) => done.extension(CHANGES, values.to_string()),
             None => done,
         }])
     }

@@ -178,6 +178,26 @@ pub struct ApprovalView {
     pub record: u64,
 }
 
+/// Why a workflow has not done a step, or what became of the step's effect.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct StepView {
+    /// Name of the step.
+    pub step: String,
+    /// `skipped`, `left-out`, `undone`, `not-undone`, or `kept` for a rejected round of a loop.
+    pub outcome: String,
+    /// The condition that has skipped it.
+    pub condition: Option<String>,
+    /// What that condition saw, by its paths. A long value is shortened.
+    pub values: serde_json::Map<String, serde_json::Value>,
+    /// The tool or the topic that has undone it.
+    pub target: Option<String>,
+    /// Why it was left out, or not undone.
+    pub why: Option<String>,
+    /// Index of the record that says so.
+    pub record: u64,
+}
+
 /// An answer of a model.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct SaidView {
@@ -207,6 +227,9 @@ pub struct ActivationView {
     /// The approvals that were decided, the oldest first. A token needs `--read` for them.
     #[serde(default)]
     pub approvals: Vec<ApprovalView>,
+    /// For a workflow, the steps that it has skipped, undone or kept. A token needs `--read` for them.
+    #[serde(default)]
+    pub steps: Vec<StepView>,
     /// Message of the attempt's end.
     pub message: String,
     /// Next step after the attempt: `retry`, `dead-letter`, `question`, or empty.

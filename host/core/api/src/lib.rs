@@ -41,8 +41,8 @@ pub use deployments::{
 pub use error::{ApiError, ErrorCode, error_text};
 pub use events::{FlowOutcome, SubmitReply, SubmitRequest};
 pub use flows::{
-    ActivationView, ApprovalView, CallView, CancelQuery, EventView, FlowQuery, FlowStreamQuery, FlowSummary,
-    FlowView, FlowsQuery, ForkView, SaidView, TextChunk,
+    ActivationView, ApprovalView, CallView, CancelQuery, EventView, FlowQuery, FlowStreamQuery,
+    FlowSummary, FlowView, FlowsQuery, ForkView, SaidView, StepView, TextChunk,
 };
 pub use host::{DashboardLink, HostView, ManifestView};
 pub use ledger::{

@@ -24,15 +24,6 @@ pub(crate) fn keep_histories(manifest: &mut Manifest, text: &str) -> Result<(), 
     Ok(())
 }
 
-/// Tells the host that the stored code of the workflows in such a project does not know the error for a write's lost answer.
-pub(crate) fn mark_workflows(manifest: &mut Manifest) {
-    for name in manifest.workflow.keys() {
-        if let Some(agent) = manifest.agent.get_mut(name) {
-            Arc::make_mut(&mut agent.config).remove(manes_engine::content::LOST_ANSWERS_SETTING);
-        }
-    }
-}
-
 /// `own` in the form in which it can be compared with a `recorded` section. Versions up to 0.3 have renewed no limits, so that alone
 /// is no other section.
 pub(crate) fn like_recorded(own: AgentSection, recorded: &AgentSection) -> AgentSection {

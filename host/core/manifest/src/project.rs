@@ -22,7 +22,7 @@ pub struct Project {
     pub files: BTreeMap<PathBuf, String>,
     /// The components of the loaded agents and capabilities, by name.
     pub components: BTreeMap<String, Digest>,
-    /// True if `history_steps` was the default when it was deployed.
+    /// False if version 0.6 or an earlier one has deployed it, when `history_steps` was not the default.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub steps_by_default: bool,
 }
@@ -161,7 +161,6 @@ impl Manifest {
         let mut parsed = Self::parse(&project.manifest, &self.folder)?;
         if !project.steps_by_default {
             crate::legacy::keep_histories(&mut parsed, &project.manifest)?;
-            crate::legacy::mark_workflows(&mut parsed);
         }
         Self {
             file: self.file.clone(),

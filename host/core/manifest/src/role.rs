@@ -74,8 +74,8 @@ pub struct RoleSection {
     #[serde(default)]
     #[schemars(extend("examples" = [["skills"]]))]
     pub skills: Vec<PathBuf>,
-    /// The form of the answer: `text`, `bool` or `number`, a list of one of these, or a table of fields. Without it,
-    /// the answer is a text.
+    /// The form of the answer: `text`, `bool` or `number`, a list of one of these, the allowed words as in `["low", "high"]`, or a table of fields.
+    /// Without it, the answer is a text.
     #[serde(default)]
     #[schemars(with = "Json", extend("examples" = [{ "ok": "bool", "why": "text" }]))]
     pub answer: Option<AnswerShape>,

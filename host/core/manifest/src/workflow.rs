@@ -4,9 +4,11 @@
 //! steps name, and nothing else.
 
 mod review;
+mod shapes;
 
 use super::{AgentSection, Invalid, Manifest, WORKFLOW_COMPONENT, add_result};
 use crate::did_you_mean::suggest;
+use manes_engine::content::{CHECKED_SETTING, LOST_ANSWERS_SETTING};
 use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
@@ -67,7 +69,7 @@ impl WorkflowSection {
     }
 
     /// The agent that executes the workflow.
-    fn agent(&self, name: &str, team: Team) -> Result<AgentSection, String> {
+    fn agent(&self, name: &str, team: Team, is_enclosed: bool) -> Result<AgentSection, String> {
         let workflow = Workflow {
             team,
             ..self.workflow()
@@ -88,6 +90,15 @@ impl WorkflowSection {
             };
         }
         let steps = serde_json::to_string(&workflow).map_err(|error| error.to_string())?;
+        let mut settings = vec![
+            (WORKFLOW_SETTING, steps),
+            (LOST_ANSWERS_SETTING, "true".to_owned()),
+        ];
+        let checked = checked_arguments(&workflow, is_enclosed);
+        settings.extend(
+            (!checked.is_empty())
+                .then(|| (CHECKED_SETTING, serde_json::json!(checked).to_string())),
+        );
         let publish = topics.iter().map(|topic| topic.parse());
         let tools = tools.iter().map(|tool| tool.parse());
         Ok(AgentSection {
@@ -102,19 +113,32 @@ impl WorkflowSection {
             restrict: self.restrict.clone(),
             limits: self.limits.clone(),
             hosts: self.hosts,
-            ..AgentSection::of_program(
-                ("workflow", name),
-                WORKFLOW_COMPONENT,
-                vec![
-                    (WORKFLOW_SETTING, steps),
-                    (
-                        manes_engine::content::LOST_ANSWERS_SETTING,
-                        "true".to_owned(),
-                    ),
-                ],
-            )?
+            ..AgentSection::of_program(("workflow", name), WORKFLOW_COMPONENT, settings)?
         })
     }
+}
+
+/// For each tool that a rule can ask about, the arguments that earlier steps have checked.
+fn checked_arguments(
+    workflow: &Workflow,
+    is_enclosed: bool,
+) -> BTreeMap<&String, BTreeSet<String>> {
+    let mut checked = BTreeMap::<_, BTreeSet<_>>::new();
+    for (place, step) in workflow.steps.iter().enumerate() {
+        let asks = |tool: &&String| workflow.team.is_asking_tool(tool);
+        for tool in step.targets.iter().filter(asks) {
+            checked
+                .entry(tool)
+                .or_default()
+                .extend(workflow.checked_fields(place, is_enclosed));
+        }
+        // A plan can have conditions and approvals of its own.
+        for tool in step.plan.iter().flat_map(Names::iter).filter(asks) {
+            checked.entry(tool).or_default().insert("*".to_owned());
+        }
+    }
+    checked.retain(|_, fields| !fields.is_empty());
+    checked
 }
 
 impl Manifest {
@@ -129,8 +153,10 @@ impl Manifest {
                 .workflow()
                 .check_steps()
                 .map_err(|(step, why)| invalid_step(name, step, why))?;
+            let team = self.team(name, section);
+            let is_enclosed = !team.asking.is_empty() && self.is_enclosed(name);
             let agent = section
-                .agent(name, self.team(name, section))
+                .agent(name, team, is_enclosed)
                 .map_err(|why| invalid_step(name, None, why))?;
             self.agent.insert(name.clone(), agent);
             add_result(&mut self.results, name);
@@ -158,6 +184,50 @@ impl Manifest {
         found
     }
 
+    /// True if another workflow, which has conditions or asks people, can start this one.
+    fn is_enclosed(&self, name: &str) -> bool {
+        self.workflow
+            .keys()
+            .filter(|outer| *outer != name)
+            .any(|outer| {
+                let reached = self.reached(outer);
+                let others = reached.iter().filter(|(other, _)| *other != name);
+                let mut steps = others.flat_map(|(_, workflow)| &workflow.steps);
+                reached.contains_key(name)
+                    && steps.any(|step| {
+                        step.guards()
+                            .chain(&step.until)
+                            .chain(step.vote())
+                            .next()
+                            .is_some()
+                            || step.targets.iter().any(|target| target.starts_with(PEOPLE))
+                    })
+            })
+    }
+
+    /// The names of the roles and other agents that subscribe to a topic. Workflows are left out.
+    fn takers(&self, topic: &str) -> impl Iterator<Item = &str> {
+        let all = topic.parse().map(|topic| self.subscribers(&topic));
+        (all.into_iter().flatten()).filter(|name| !self.workflow.contains_key(*name))
+    }
+
+    /// True if only people and roles without tools work on a topic, directly or in workflows.
+    fn is_harmless(&self, topic: &str, reached: &BTreeMap<String, Workflow>) -> bool {
+        let mut targets = reached
+            .values()
+            .flat_map(Workflow::targets)
+            .chain([Target::Topic(topic)]);
+        targets.all(|target| match target {
+            Target::Topic(topic) => (self.takers(topic)).all(|name| {
+                self.role
+                    .get(name)
+                    .is_some_and(|role| role.tools.is_empty())
+            }),
+            Target::Tool(tool) => tool.starts_with(PEOPLE),
+            Target::Proof(_) => true,
+        })
+    }
+
     fn team(&self, name: &str, section: &WorkflowSection) -> Team {
         let asks = |workflow: &Workflow| {
             workflow
@@ -171,6 +241,8 @@ impl Manifest {
                     let reached = self.reached(topic);
                     team.asking
                         .extend(reached.values().any(asks).then(|| topic.to_owned()));
+                    team.harmless
+                        .extend(self.is_harmless(topic, &reached).then(|| topic.to_owned()));
                     let has_asking_rule = |name: &String| {
                         let inner = self.workflow.get(name);
                         inner.is_some_and(|inner| {

@@ -6,6 +6,8 @@
 
 /// Begins the text of a tool whose arguments a person has changed. Their JSON follows.
 pub const CHANGED: &str = "A person has changed the arguments to ";
+/// Begins the denial of a call whose changed arguments its workflow has to check first. Their JSON follows.
+pub const RETURNED: &str = "not yet, because the workflow checks what a person has changed: ";
 /// Begins a remark of the host below the text of a tool. A person's reason follows it, which is no answer of the tool.
 pub const DECLINED: &str = "a person has declined the question of this call";
 /// The result of a write whose outcome was unknown, after a person has checked it.
@@ -16,6 +18,8 @@ pub const ANSWER_LOST: &str =
     "the call has taken effect and must not be repeated, but code cannot get its whole answer: ";
 /// Stands before the targets that have undone steps, in the reason with which a workflow ends. Other remarks also follow a semicolon.
 pub const UNDONE_BY: &str = "undone by ";
+/// Ends the message of a failed workflow that could not undo all of its steps.
+pub const EFFECTS_STAY: &str = "; effects of this workflow stay";
 /// Stands between the name of a tool and the reason, in the error of a component that has trapped.
 pub const CRASHED: &str = " has crashed: ";
 /// Stands between the trap of a capability and its last words.
@@ -153,6 +157,11 @@ mod tests {
             ANSWER_LOST,
             "the call has taken effect and must not be repeated, but code cannot get its whole answer: "
         );
+        assert_eq!(
+            RETURNED,
+            "not yet, because the workflow checks what a person has changed: "
+        );
+        assert_eq!(EFFECTS_STAY, "; effects of this workflow stay");
         assert_eq!(left_out(7, "a/b"), "(7 bytes of a/b are left out)");
         assert!(
             is_left_out(&left_out(7, "a/b")) && !is_left_out("(some bytes of it are left out)")

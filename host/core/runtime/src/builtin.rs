@@ -41,6 +41,8 @@ pub struct Supplied {
     pub embedders: Option<Arc<dyn EmbeddingModels>>,
     /// Runs workspaces, the own tools of programs, and native programs. The last two belong to one agent, so `assembly` adds them.
     pub processes: Option<Arc<dyn Processes>>,
+    /// The component of workflows. It replaces the one in a project of 0.6 or earlier, which skips an approval in doubt.
+    pub workflows: Option<&'static [u8]>,
 }
 
 impl Supplied {

@@ -115,7 +115,8 @@ fn fields(fields: &[(String, Shape)]) -> Json {
 fn outline(shape: &Shape) -> Json {
     match shape {
         Shape::Record(inner) => fields(inner),
-        Shape::List(inner) | Shape::Option(inner) => outline(inner),
+        Shape::List(inner) => json!({ "items": outline(inner) }),
+        Shape::Option(inner) => outline(inner),
         Shape::Enum(names) => json!({ "enum": names }),
         Shape::Bool => json!({ "type": "boolean" }),
         Shape::String => json!({ "type": "string" }),

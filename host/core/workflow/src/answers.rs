@@ -1,11 +1,14 @@
 //! The answers so far, and the parts of the next step: what each target gets, and which agent does it.
 
 use crate::correction::{Approvals, Correction, Origin};
+use crate::note::{StepNote, StepOutcome, shown};
+use crate::part::Part;
 use crate::performer::Performer;
 use crate::recipient::{Peer, Recipient, chosen, take_best};
-use crate::step::{EVENT, Names, Step, Target, Workflow};
-use crate::take::{Outcome, at};
-use manes_policy::grants::PEOPLE;
+use crate::step::{Names, Step, Workflow, source};
+use crate::take::Outcome;
+use crate::target::Target;
+use manes_policy::grants::{EVENT, PEOPLE, Truth, seen_at, value_at};
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -16,76 +19,6 @@ pub(crate) struct Lost {
     pub(crate) why: String,
     /// True if each answer has a form that says what it lacks, so that agents may get it.
     pub(crate) has_stand_in: bool,
-}
-
-/// One part of a step: a target with its input.
-pub(crate) struct Part {
-    pub(crate) target: String,
-    /// The place of its input among those of the step.
-    pub(crate) item: usize,
-    /// The agent that was chosen for it.
-    pub(crate) to: Option<String>,
-    pub(crate) input: Json,
-    pub(crate) origins: Vec<Origin>,
-    /// The number of its votes.
-    pub(crate) weight: usize,
-    pub(crate) task: Option<String>,
-    pub(crate) outcome: Outcome,
-    /// True for people, and for a workflow that asks them.
-    pub(crate) asks: bool,
-    /// True for a workflow in which people can change the input.
-    pub(crate) may_change: bool,
-    /// How people have changed the input inside that workflow, or at the question of a rule.
-    pub(crate) changes: Option<Json>,
-    /// Why its answer is not whole, although it has taken effect.
-    pub(crate) lost: Option<String>,
-    /// False if a fork has inherited it.
-    pub(crate) is_own: bool,
-    /// True if it was cancelled at its time limit.
-    pub(crate) is_late: bool,
-    /// Its place among the things to undo, and whether that entry is final.
-    pub(crate) entry: Option<usize>,
-    pub(crate) is_noted: bool,
-}
-
-impl Part {
-    pub(crate) fn is_question(&self) -> bool {
-        self.target.starts_with(PEOPLE)
-    }
-
-    pub(crate) fn is_agent(&self) -> bool {
-        matches!(Target::of(&self.target), Target::Topic(_))
-    }
-
-    /// True if it has not begun.
-    pub(crate) fn is_pending(&self) -> bool {
-        self.outcome == Outcome::Open && self.task.is_none()
-    }
-
-    /// What people have approved, if this part has asked them.
-    pub(crate) fn correction(&self) -> Option<Correction> {
-        let Outcome::Done(answer) = &self.outcome else {
-            return None;
-        };
-        let changed = self
-            .is_question()
-            .then_some(answer)
-            .or(self.changes.as_ref())?;
-        Some(Correction {
-            shown: self.input.clone(),
-            changed: changed.clone(),
-            origins: self.origins.clone(),
-        })
-    }
-
-    /// The outcome and its weight. The field `by` of an answer has the name of the agent, if the step has chosen it.
-    pub(crate) fn signed(&self) -> (Outcome, usize) {
-        let mut outcome = self.outcome.clone();
-        if let (Some(to), Outcome::Done(Json::Object(fields))) = (&self.to, &mut outcome) {
-            fields.insert("by".to_owned(), Json::String(to.clone()));
-        }
-        (outcome, self.weight)
-    }
 }
 
 /// The agents that perform the parts of a step with one topic.
@@ -109,6 +42,24 @@ pub(crate) struct Work {
     pub(crate) lost: Option<Lost>,
 }
 
+/// Refuses a single value for a tool that would ignore it, and so run without its argument. `with` are the paths of that value.
+pub(crate) fn check_single_value(
+    target: &str,
+    with: Option<&Names>,
+    performer: &mut impl Performer,
+) -> Result<(), String> {
+    let is_tool = matches!(Target::of(target), Target::Tool(_)) && !target.starts_with(PEOPLE);
+    match with {
+        _ if !is_tool || performer.takes_single_value(target) => Ok(()),
+        Some(Names::One(path)) => Err(format!(
+            "{path} is a single value, and {target} takes arguments with names; write [{path:?}] to pass it under its name"
+        )),
+        _ => Err(format!(
+            "an item of the list is a single value, and {target} takes arguments with names; list objects with those fields"
+        )),
+    }
+}
+
 /// The event and the answers of a workflow.
 pub(crate) struct Answers {
     pub(crate) workflow: Rc<Workflow>,
@@ -116,7 +67,7 @@ pub(crate) struct Answers {
     pub(crate) known: Map<String, Json>,
     /// The work behind the answers, by the names of the steps.
     work: BTreeMap<String, Work>,
-    approvals: Approvals,
+    pub(crate) approvals: Approvals,
 }
 
 impl Answers {
@@ -148,23 +99,10 @@ impl Answers {
 
     /// Removes what a step and its alternatives have answered in an earlier round.
     pub(crate) fn remove(&mut self, place: usize) {
-        for place in std::iter::successors(Some(place), |place| self.workflow.alternative(*place)) {
+        for place in self.workflow.with_alternatives(place) {
             self.known.remove(self.workflow.name(place));
             self.work.remove(self.workflow.name(place));
         }
-    }
-
-    /// Applies what people have changed in the step `by`.
-    pub(crate) fn correct(
-        &mut self,
-        by: usize,
-        place: usize,
-        answer: &Json,
-        corrections: &[Correction],
-    ) -> Result<(), String> {
-        let names = [place, by].map(|place| self.workflow.name(place));
-        self.approvals
-            .add(names, answer, corrections, &mut self.known)
     }
 
     /// Runs the tasks of a step again. The answer is the proven one, so the next step gets it.
@@ -178,28 +116,40 @@ impl Answers {
         Ok(answer.clone())
     }
 
-    /// Checks the condition of a step. The event needs the fields of the condition. No doubt skips a question.
-    pub(crate) fn is_wanted(&self, place: usize) -> Result<bool, String> {
-        let Some((step, test)) = self
-            .workflow
-            .steps
-            .get(place)
-            .and_then(|step| Some((step, step.condition.as_ref()?)))
-        else {
+    /// Checks the conditions of a step, and notes why it is skipped.
+    ///
+    /// # Errors
+    /// It is unclear whether the step is to be done. No `else` may follow.
+    pub(crate) fn is_wanted(
+        &self,
+        place: usize,
+        performer: &mut impl Performer,
+    ) -> Result<bool, String> {
+        let Some(step) = self.workflow.steps.get(place) else {
             return Ok(true);
         };
-        test.paths()
-            .try_for_each(|path| self.check_whole(&path, false))?;
-        let is_event = |path: &[String]| path.first().is_some_and(|name| name == EVENT);
-        let (known, test) = (Json::Object(self.known.clone()), test.on_answers());
-        let holds = test.decide(&known, is_event)?;
-        let asks = step
-            .targets
-            .iter()
-            .any(|target| self.workflow.team.asks(target));
-        test.doubt(&known)
-            .filter(|_| asks && !holds)
-            .map_or(Ok(holds), Err)
+        let whole = step
+            .guard_paths()
+            .try_for_each(|path| self.check_whole(&path, false));
+        match whole.map_or_else(Truth::Unknown, |()| step.truth(&self.known)) {
+            Truth::True => Ok(true),
+            Truth::Unknown(why) => Err(format!("{}: {why}", step.name())),
+            Truth::False => {
+                let seen = |path: String| {
+                    let (name, rest) = path.split_once('.').unwrap_or((&path, ""));
+                    let value = seen_at(self.known.get(name)?, rest)?;
+                    Some((path, shown(value)))
+                };
+                performer.note(&StepNote {
+                    step: step.name(),
+                    outcome: StepOutcome::Skipped {
+                        condition: step.guard_text().trim_start_matches("if ").to_owned(),
+                        values: step.guard_paths().filter_map(seen).collect(),
+                    },
+                });
+                Ok(false)
+            }
+        }
     }
 
     /// The input that `with` gives.
@@ -219,27 +169,27 @@ impl Answers {
         Ok(Json::Object(fields))
     }
 
-    /// The same for `undo_with`, where the name of the step stands for the answer of one part.
+    /// The same for `undo_with`, where the name of the step stands for the answer of one part. `earlier` replaces the answers.
     pub(crate) fn select_after(
         &self,
         paths: &Names,
         step: &Step,
         answer: Option<&Json>,
-        corrections: &[Correction],
+        (earlier, corrections): (Option<&Map<String, Json>>, &[Correction]),
     ) -> Result<Json, String> {
-        if !corrections.is_empty() {
+        if earlier.is_some() || !corrections.is_empty() {
             let mut corrected = Self::new(self.workflow.clone(), Json::Null);
-            corrected.known.clone_from(&self.known);
+            corrected.known.clone_from(earlier.unwrap_or(&self.known));
             corrected.work.clone_from(&self.work);
             for correction in corrections {
                 correction.apply(&mut corrected.known)?;
             }
-            return corrected.select_after(paths, step, answer, &[]);
+            return corrected.select_after(paths, step, answer, (None, &[]));
         }
         Self::select(paths, |path| {
             match path.split_once('.').unwrap_or((path, "")) {
                 (name, rest) if name == step.name() => {
-                    let found = answer.and_then(|answer| at(answer, rest));
+                    let found = answer.and_then(|answer| value_at(answer, rest));
                     found.map(Some).ok_or_else(|| format!("{path} is missing"))
                 }
                 _ => self
@@ -252,14 +202,13 @@ impl Answers {
     /// The value at a path that begins with the name of an answer.
     pub(crate) fn find(&self, path: &str) -> Option<&Json> {
         let (name, rest) = path.split_once('.').unwrap_or((path, ""));
-        self.known.get(name).and_then(|value| at(value, rest))
+        self.known.get(name).and_then(|value| value_at(value, rest))
     }
 
     /// Like [`Answers::find`]. A step that has no answer yet has no value.
     fn input(&self, path: &str) -> Result<Option<&Json>, String> {
-        let name = path.split('.').next().unwrap_or(path);
         match self.find(path) {
-            None if self.known.contains_key(name) => Err(format!("{path} is missing")),
+            None if self.known.contains_key(source(path)) => Err(format!("{path} is missing")),
             found => Ok(found),
         }
     }
@@ -268,7 +217,7 @@ impl Answers {
     pub(crate) fn parts(
         &self,
         step: &Step,
-        place: usize,
+        (place, is_checked): (usize, bool),
         performer: &mut impl Performer,
     ) -> Result<Vec<Part>, String> {
         let is_tool = |target: &String| matches!(Target::of(target), Target::Tool(_));
@@ -281,7 +230,12 @@ impl Answers {
             choices.push((target, self.choice(step.to.as_ref(), target, performer)?));
         }
         let mut parts = Vec::new();
-        for (index, input) in self.inputs(step, place)?.into_iter().enumerate() {
+        let inputs = self.inputs(step, place)?;
+        if (step.with.is_some() || step.each.is_some()) && !inputs.iter().all(Json::is_object) {
+            (step.targets.iter())
+                .try_for_each(|target| check_single_value(target, step.with.as_ref(), performer))?;
+        }
+        for (index, input) in inputs.into_iter().enumerate() {
             for (target, choice) in &mut choices {
                 let part = |to: Option<String>| Part {
                     target: target.clone(),
@@ -289,12 +243,16 @@ impl Answers {
                     weight: step.weight(target, to.as_deref()),
                     to,
                     input: input.clone(),
+                    current: None,
+                    known: None,
                     origins: self.origins(step, place, index),
                     task: None,
                     outcome: Outcome::Open,
                     asks: self.workflow.team.asks(target),
                     may_change: self.workflow.team.may_change(target),
                     changes: None,
+                    is_absorbed: false,
+                    is_checked: is_checked && self.workflow.team.may_change(target),
                     lost: None,
                     is_own: true,
                     is_late: false,

@@ -1,53 +1,45 @@
 //! Conditions on answers.
 
-use manes_policy::grants::Conditions;
-use serde_json::Value as Json;
+use manes_policy::grants::{Conditions, Truth};
+use serde_json::{Map, Value as Json};
 use std::fmt;
 use std::str::FromStr;
 
 /// A condition on JSON, as in the rules for tools.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Test(Conditions);
+pub struct Test {
+    conditions: Conditions,
+    /// The answers that its right sides read, once it is [bound](Test::bind).
+    named: Map<String, Json>,
+}
 
 impl Test {
-    /// The paths of the values that the condition needs.
-    pub fn needed_paths(&self) -> impl Iterator<Item = String> {
-        self.0.needed_paths()
-    }
-
-    /// The paths of all values that it reads.
-    pub(crate) fn paths(&self) -> impl Iterator<Item = String> {
-        self.0.paths().map(|path| path.join("."))
-    }
-
-    /// The first names of all paths.
-    pub fn sources(&self) -> impl Iterator<Item = &str> {
-        self.0.argument_names()
-    }
-
-    /// The same condition on a map of answers, in which a whole text such as `7` also counts as that number or flag.
-    pub(crate) fn on_answers(&self) -> Self {
-        Self(self.0.clone().reading_whole_texts())
-    }
-
-    /// Whether a step is done. A wrong value must not skip a step, such as an approval.
-    pub(crate) fn decide(
-        &self,
-        value: &Json,
-        is_needed: impl Fn(&[String]) -> bool,
-    ) -> Result<bool, String> {
-        self.0.decide(value, is_needed)
-    }
-
-    /// Why it is unclear whether the value fails the condition.
-    pub(crate) fn doubt(&self, value: &Json) -> Option<String> {
-        self.0.doubt(value)
-    }
-
-    /// Whether the value meets the condition.
+    /// Its conditions.
     #[must_use]
-    pub fn holds(&self, value: &Json) -> bool {
-        self.0.hold_for(value)
+    pub const fn conditions(&self) -> &Conditions {
+        &self.conditions
+    }
+
+    /// The paths on the left sides.
+    pub(crate) fn paths(&self) -> impl Iterator<Item = String> {
+        self.conditions.paths().map(|path| path.join("."))
+    }
+
+    /// The paths on the right sides. They always begin with `event` or a step.
+    pub(crate) fn right_paths(&self) -> impl Iterator<Item = String> {
+        self.conditions.right_paths().map(|path| path.join("."))
+    }
+
+    /// Keeps what its right sides read among the event and the answers.
+    pub(crate) fn bind(&mut self, named: &Map<String, Json>) {
+        let sources = self.conditions.right_paths().filter_map(<[String]>::first);
+        let found = sources.filter_map(|name| Some((name.clone(), named.get(name)?.clone())));
+        self.named = found.collect();
+    }
+
+    /// Judges one answer of its step.
+    pub(crate) fn truth_for(&self, answer: &Json) -> Truth {
+        self.conditions.truth(Some(answer), &self.named)
     }
 }
 
@@ -59,14 +51,17 @@ impl FromStr for Test {
             true => Err(format!(
                 "`{text}`: a step cannot use `from` or `ask`; compare values"
             )),
-            false => Ok(Self(conditions.into_test())),
+            false => Ok(Self {
+                conditions: conditions.into_test(),
+                named: Map::new(),
+            }),
         }
     }
 }
 
 impl fmt::Display for Test {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0.to_string().trim_start_matches(" if "))
+        f.write_str(self.conditions.to_string().trim_start_matches(" if "))
     }
 }
 

@@ -1,5 +1,7 @@
 //! People can change the input of the step that asks them. Later steps must not use the old values.
 
+use crate::step::source;
+use manes_policy::grants::{list_place, value_at};
 use serde_json::{Map, Value as Json};
 
 /// The place among the answers from which a step took its input, or one field of it.
@@ -30,17 +32,49 @@ impl Origin {
             .map_or(Some(input), |name| input.get(name))
     }
 
+    fn read<'a>(&self, answers: &'a Map<String, Json>) -> Option<&'a Json> {
+        let (name, rest) = self.path.split_once('.').unwrap_or((&self.path, ""));
+        value_at(answers.get(name)?, rest)
+    }
+
+    /// True unless an input has another value than the answers have here.
+    pub(crate) fn agrees(&self, input: &Json, answers: &Map<String, Json>) -> bool {
+        self.read(answers)
+            .zip(self.within(input))
+            .is_none_or(|(known, own)| known == own)
+    }
+
+    /// Its new value, if that differs between two states of the answers.
+    pub(crate) fn changed<'a>(
+        &self,
+        before: &Map<String, Json>,
+        after: &'a Map<String, Json>,
+    ) -> Option<&'a Json> {
+        let old = self.read(before)?;
+        self.read(after).filter(|new| *new != old)
+    }
+
+    /// Puts such a value into an input.
+    pub(crate) fn set(&self, input: &mut Json, value: &Json) {
+        match (&self.field, input) {
+            (Some(name), Json::Object(fields)) => drop(fields.insert(name.clone(), value.clone())),
+            (Some(_), _) => {}
+            (None, input) => input.clone_from(value),
+        }
+    }
+
     fn among<'a>(&self, answers: &'a mut Map<String, Json>) -> Option<&'a mut Json> {
         let mut names = self.path.split('.').filter(|name| !name.is_empty());
         let answer = answers.get_mut(names.next()?)?;
         names.try_fold(answer, |value, name| match value {
-            Json::Array(items) => items.get_mut(name.parse::<usize>().ok()?),
+            Json::Array(items) => items.get_mut(list_place(name)?),
             other => other.get_mut(name),
         })
     }
 }
 
 /// An input as people saw it, and as they approved it.
+#[derive(Clone)]
 pub(crate) struct Correction {
     pub(crate) shown: Json,
     pub(crate) changed: Json,
@@ -73,61 +107,60 @@ impl Correction {
 pub(crate) struct Approvals(Vec<(Origin, Vec<Origin>)>);
 
 impl Approvals {
-    /// Applies the corrections of a step, whose answer will be known under `names`.
-    pub(crate) fn add(
-        &mut self,
-        names: [&str; 2],
-        answer: &Json,
+    /// Applies corrections to the answers, and to all copies of the changed values.
+    pub(crate) fn apply(
+        &self,
         corrections: &[Correction],
         answers: &mut Map<String, Json>,
     ) -> Result<(), String> {
-        // A loop replaces the earlier answer of this step.
-        self.0.retain(|(copy, _)| {
-            !copy
-                .path
-                .split('.')
-                .next()
-                .is_some_and(|name| names.contains(&name))
-        });
-        if corrections.is_empty() {
-            return Ok(());
-        }
-        // If the step takes one of several answers, the changes in the others do not count.
-        let taken = corrections.iter().find(|one| one.changed == *answer);
-        let corrections = taken.map_or(corrections, std::slice::from_ref);
         let mut corrected = answers.clone();
         corrections
             .iter()
             .try_for_each(|correction| correction.apply(&mut corrected))?;
         for (copy, origins) in self.0.iter().rev() {
-            if let (Some(shown), Some(changed)) = (
-                copy.among(answers).cloned(),
-                copy.among(&mut corrected).cloned(),
-            ) {
+            if let (Some(shown), Some(changed)) = (copy.read(answers), copy.read(&corrected)) {
                 Correction {
-                    shown,
-                    changed,
+                    shown: shown.clone(),
+                    changed: changed.clone(),
                     origins: origins.clone(),
                 }
                 .apply(&mut corrected)?;
             }
         }
+        for (copy, origins) in &self.0 {
+            for origin in origins {
+                if let Some(value) = origin.changed(answers, &corrected).cloned()
+                    && let Some(input) = copy.among(&mut corrected)
+                {
+                    origin.set(input, &value);
+                }
+            }
+        }
         *answers = corrected;
+        Ok(())
+    }
+
+    /// Notes which parts of a step's answer are copies. That answer is known under `names`.
+    pub(crate) fn add(&mut self, names: [&str; 2], answer: &Json, approved: &[Correction]) {
+        // A loop replaces the earlier answer of this step.
+        let is_own = |(copy, _): &(Origin, Vec<Origin>)| names.contains(&source(&copy.path));
+        let at = self.0.iter().position(is_own).unwrap_or(self.0.len());
+        self.0.retain(|copy| !is_own(copy));
         let mut items = answer.as_array().into_iter().flatten().enumerate();
-        for correction in corrections {
-            let place = match taken {
-                Some(_) => Some(String::new()),
-                None => items
+        let mut copies = Vec::new();
+        for correction in approved {
+            let place = match correction.changed == *answer {
+                true => Some(String::new()),
+                false => items
                     .find(|(_, item)| **item == correction.changed)
                     .map(|(index, _)| index.to_string()),
             };
-            let copies = place
+            let paths = place
                 .iter()
-                .flat_map(|place| names.map(|name| Origin::whole(&format!("{name}.{place}"))));
-            self.0
-                .extend(copies.map(|copy| (copy, correction.origins.clone())));
+                .flat_map(|place| names.map(|name| format!("{name}.{place}")));
+            copies.extend(paths.map(|path| (Origin::whole(&path), correction.origins.clone())));
         }
-        Ok(())
+        self.0.splice(at..at, copies);
     }
 }
 

@@ -1,8 +1,9 @@
 //! Draws a workflow: as text, and as rows of steps for the dashboard.
 
 use crate::recipient::Recipient;
-use crate::step::{Names, Step, TIMES, Target, Workflow};
+use crate::step::{Names, Rounds, Step, TIMES, Workflow};
 use crate::take::Take;
+use crate::target::Target;
 use serde::Serialize;
 use std::fmt::Write as _;
 
@@ -83,6 +84,7 @@ fn rules(workflow: &Workflow, place: usize, step: &Step) -> Vec<String> {
     if let Some(test) = &step.condition {
         rules.push(format!("only if {test}"));
     }
+    rules.extend(step.unless.iter().map(|test| format!("unless {test}")));
     if let Some(with) = &step.with {
         rules.push(format!("gets {}", list(with)));
     }
@@ -121,6 +123,10 @@ fn rules(workflow: &Workflow, place: usize, step: &Step) -> Vec<String> {
             "until {until}, else back to {back}; {times} at most"
         ));
     }
+    rules.extend(step.rounds.map(|rounds| match rounds {
+        Rounds::Keep => "keeps the rejected rounds".to_owned(),
+        Rounds::Undo => "undoes the rejected rounds".to_owned(),
+    }));
     if let Some(other) = &step.otherwise {
         rules.push(format!("if it fails: {other}"));
     }
@@ -134,7 +140,7 @@ fn rules(workflow: &Workflow, place: usize, step: &Step) -> Vec<String> {
             .as_ref()
             .map(|with| format!(", which gets {}", list(with)));
         rules.push(format!(
-            "undone by the {kind} {undo}{}",
+            "can be undone by the {kind} {undo}{}",
             with.unwrap_or_default()
         ));
     }

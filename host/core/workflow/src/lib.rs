@@ -23,13 +23,19 @@ macro_rules! as_text {
 use as_text;
 
 mod answers;
+mod check;
+mod checked;
 mod condition;
 mod correction;
 mod draw;
 mod lost;
+mod note;
+mod order;
+mod part;
 mod performer;
 mod plan;
 mod recipient;
+mod review;
 mod run;
 mod running;
 mod shape;
@@ -37,6 +43,7 @@ mod step;
 mod stop;
 mod sum;
 mod take;
+mod target;
 mod team;
 #[cfg(test)]
 mod tests;
@@ -44,12 +51,14 @@ mod undo;
 
 pub use condition::Test;
 pub use draw::{DrawnStep, arrange, draw};
-pub use manes_policy::grants::changed_arguments;
-pub use manes_policy::marks::{ANSWER_LOST, CONFIRMED};
-pub use performer::{Performer, TaskEvent};
+pub use manes_policy::marks::{ANSWER_LOST, CHANGED, CONFIRMED, RETURNED};
+pub use note::{STEP_NOTE, StepNote, StepOutcome};
+pub use performer::{Change, Performer, TaskEvent};
 pub use recipient::{Peer, Recipient};
+pub use review::Fault;
 pub use run::run;
-pub use shape::{AnswerShape, SimpleShape};
-pub use step::{Names, Period, Step, Stop, Target, Workflow};
+pub use shape::{AnswerShape, SimpleShape, Words};
+pub use step::{Names, Period, Rounds, Step, Stop, Workflow};
 pub use take::{Outcome, Take};
+pub use target::Target;
 pub use team::Team;

@@ -3,7 +3,9 @@
 
 use crate::answers::{Answers, Lost};
 use crate::running::Running;
-use crate::take::{Outcome, Take, at};
+use crate::step::source;
+use crate::take::{Outcome, Take};
+use manes_policy::grants::value_at;
 use serde_json::Value as Json;
 
 /// Only texts are shortened, so a number or a flag in what is left of an answer is whole.
@@ -29,7 +31,11 @@ impl Running {
             .until
             .as_ref()
             .zip(self.answer().ok())
-            .is_some_and(|(until, answer)| until.paths().any(|path| !is_whole(at(&answer, &path))));
+            .is_some_and(|(until, answer)| {
+                until
+                    .paths()
+                    .any(|path| !is_whole(value_at(&answer, &path)))
+            });
         (combines || is_unclear || self.step.plan.is_some()).then_some(why)
     }
 }
@@ -37,7 +43,7 @@ impl Running {
 impl Answers {
     /// Checks that the value at a path may be read.
     pub(crate) fn check_whole(&self, path: &str, is_for_agents: bool) -> Result<(), String> {
-        let name = path.split('.').next().unwrap_or(path);
+        let name = source(path);
         match self.lost(name) {
             Some(Lost { why, has_stand_in })
                 if !(is_whole(self.find(path)) || (is_for_agents && *has_stand_in)) =>

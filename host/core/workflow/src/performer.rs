@@ -1,5 +1,6 @@
 //! The functions that a workflow needs from its host.
 
+use crate::note::StepNote;
 use crate::recipient::Peer;
 use crate::take::Outcome;
 use serde_json::Value as Json;
@@ -13,6 +14,17 @@ pub struct TaskEvent<'a> {
     pub to: Option<&'a str>,
     /// Its data.
     pub data: Json,
+    /// True if an earlier step has checked or approved this data, so that a workflow must not act on a change of it.
+    pub is_checked: bool,
+}
+
+/// How people have changed the input of a part, inside another workflow or at the question of a rule.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Change {
+    /// The new values.
+    pub values: Json,
+    /// True if nothing was done yet, because the workflow has to check the new values first.
+    pub is_returned: bool,
 }
 
 /// Performs the parts of steps.
@@ -65,10 +77,10 @@ pub trait Performer {
     fn ask(&mut self, people: &str, input: &Json) -> Result<String, String>;
 
     /// The changes that people have made to the input of an ended task, inside another workflow.
-    fn changes(&mut self, task: &str) -> Option<Json>;
+    fn changes(&mut self, task: &str) -> Option<Change>;
 
     /// The input of the last call, if a person has changed it at the question of a rule.
-    fn changed_input(&mut self) -> Option<Json>;
+    fn changed_input(&mut self) -> Option<Change>;
 
     /// Why the answer of the last call is not whole, if that call has taken effect nevertheless.
     fn lost_answer(&mut self) -> Option<String> {
@@ -76,7 +88,16 @@ pub trait Performer {
     }
 
     /// Tells the workflow that has started this one how people have changed the event.
-    fn pass_on(&mut self, changes: Json);
+    fn pass_on(&mut self, change: Change);
+
+    /// True if that workflow has checked the event, see [`TaskEvent::is_checked`].
+    fn is_checked(&self) -> bool;
+
+    /// False if a tool has arguments, and none of them is `input`, under which it would get a single value.
+    fn takes_single_value(&mut self, tool: &str) -> bool;
+
+    /// Records what became of a step.
+    fn note(&mut self, note: &StepNote<'_>);
 
     /// Adds a warning to the flow.
     fn warn(&mut self, text: &str);

@@ -1,6 +1,7 @@
 //! Steps that an agent plans while the workflow runs.
 
 use crate::step::{Names, Step, Workflow};
+use crate::team::Team;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
@@ -27,7 +28,7 @@ enum Plan {
 
 impl Workflow {
     /// Reads the steps in the answer of a planner. They may only use the `allowed` targets.
-    pub(crate) fn planned(answer: &Json, allowed: &Names) -> Result<Self, String> {
+    pub(crate) fn planned(answer: &Json, allowed: &Names, team: &Team) -> Result<Self, String> {
         let plan: Plan = serde_json::from_value(answer.clone()).map_err(|_| {
             "the answer is not a plan; it needs steps, as in [{ \"do\": \"search\" }]".to_owned()
         })?;
@@ -58,6 +59,7 @@ impl Workflow {
         };
         let workflow = Self {
             steps: (1..).zip(steps).map(step).collect(),
+            team: team.clone(),
             ..Self::default()
         };
         let targets = workflow.steps.iter();
@@ -79,6 +81,12 @@ impl Workflow {
                 .check()
                 .map_err(|why| format!("the plan is invalid: {why}"))?;
         }
-        Ok(workflow)
+        match workflow.faults().first() {
+            Some(found) => {
+                let step = workflow.name(found.place);
+                Err(format!("the plan is invalid: step {step} {}", found.fault))
+            }
+            None => Ok(workflow),
+        }
     }
 }

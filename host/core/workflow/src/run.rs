@@ -2,15 +2,24 @@
 //!
 //! The order of all calls depends only on the event and the outcomes, so a replay makes the same calls.
 
-use crate::answers::{Answers, Part, Work};
+mod changes;
+mod rounds;
+
+use crate::answers::{Answers, Work};
 use crate::correction::{Correction, Origin, changes};
-use crate::performer::Performer;
+use crate::note::{StepNote, StepOutcome};
+use crate::part::Part;
+use crate::performer::{Change, Performer};
 use crate::running::Running;
-use crate::step::{EVENT, Step, TIMES, Workflow};
+use crate::step::{Step, Workflow};
 use crate::stop::Stopping;
-use crate::take::Outcome;
+use crate::take::{Outcome, Take};
 use crate::undo::UndoList;
+use changes::{Passed, Watch};
+use manes_policy::grants::{EVENT, Truth};
+use manes_policy::marks::EFFECTS_STAY;
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 use std::mem::take;
 use std::rc::Rc;
 
@@ -42,6 +51,7 @@ struct Run {
     skipped: Vec<(usize, usize)>,
     /// True if a step has a time limit. The host counts from the latest start, so each start is noted then.
     has_limits: bool,
+    watch: Watch,
 }
 
 /// Executes a workflow, and returns its answer. If a step fails, the steps before it are undone.
@@ -54,27 +64,40 @@ pub fn run(
     performer: &mut impl Performer,
 ) -> Result<Json, String> {
     let performer = &mut Stopping::new(performer, workflow);
-    let mut run = Run::new(workflow.clone(), event.clone());
-    match (run.steps(performer), &workflow.stop) {
-        (_, Some(stop)) => {
-            run.reverse(performer);
-            Err(stop.why.clone() + &performer.undone)
+    let mut run = Run::new(workflow.clone(), event.clone(), performer.is_checked());
+    let why = match (run.steps(performer), &workflow.stop) {
+        (ended, Some(stop)) if performer.is_behind() => {
+            let why = ended
+                .err()
+                .map(|why| format!(" ({why})"))
+                .unwrap_or_default();
+            format!(
+                "{}; this version cannot follow the record{why}, so its last steps are not undone",
+                stop.why
+            )
         }
-        (Ok(()), None) => {
-            if let Some(changed) = changes(&event, run.answers.event()) {
-                performer.pass_on(changed);
+        (_, Some(stop)) => stop.why.clone(),
+        (Err(why), None) if !run.watch.is_returned => why,
+        (_, None) => {
+            run.cancel(performer);
+            if let Some(values) = changes(&event, run.answers.event()) {
+                let is_returned = run.watch.is_returned;
+                performer.pass_on(Change {
+                    values,
+                    is_returned,
+                });
             }
-            Ok(run.answer())
+            return Ok(run.answer());
         }
-        (Err(why), None) => {
-            run.reverse(performer);
-            Err(why + &performer.undone)
-        }
-    }
+    };
+    run.reverse(performer);
+    // An enclosing workflow must not take this failure for one without consequences.
+    let is_told = why.contains(EFFECTS_STAY) || !performer.has_left_effects;
+    Err(why + &performer.undone + if is_told { "" } else { EFFECTS_STAY })
 }
 
 impl Run {
-    fn new(workflow: Workflow, event: Json) -> Self {
+    fn new(workflow: Workflow, event: Json, is_checked: bool) -> Self {
         let (steps, workflow) = (workflow.steps.len(), Rc::new(workflow));
         Self {
             answers: Answers::new(workflow.clone(), event),
@@ -85,6 +108,7 @@ impl Run {
             undo: UndoList::default(),
             skipped: Vec::new(),
             has_limits: workflow.steps.iter().any(|step| step.within.is_some()),
+            watch: Watch::new(is_checked),
             workflow,
         }
     }
@@ -109,17 +133,25 @@ impl Run {
         }
     }
 
-    /// The running steps, also those of plans.
+    /// The running steps that may go on, also those of plans.
     fn all_running(&mut self) -> Vec<&mut Running> {
-        let planned = self
+        let plans = self
             .plans
             .iter_mut()
-            .flat_map(|plan| plan.run.all_running());
-        self.running.iter_mut().chain(planned).collect()
+            .filter(|_| self.watch.repeated().is_none());
+        let planned = plans.flat_map(|plan| plan.run.all_running());
+        let own = self
+            .running
+            .iter_mut()
+            .filter(|running| self.watch.lets_go(running.place));
+        own.chain(planned).collect()
     }
 
     fn is_over(&self) -> bool {
-        self.running.is_empty() && self.plans.is_empty() && self.next_ready(true).is_none()
+        self.watch.repeated().is_none()
+            && self.running.is_empty()
+            && self.plans.is_empty()
+            && self.next_ready(true).is_none()
     }
 
     /// Does one thing that needs no waiting for tasks. Returns false if there is none.
@@ -131,6 +163,9 @@ impl Run {
         for running in &mut self.running {
             self.undo.note(running, &self.answers);
         }
+        if self.absorb_change()? {
+            return Ok(true);
+        }
         // Nothing begins after a known failure.
         if let Some(failed) = self.running.iter().position(Running::has_failed) {
             let running = self.running.remove(failed);
@@ -139,26 +174,30 @@ impl Run {
         let is_doomed = self.is_doomed();
         if is_doomed {
             self.cancel_others(performer);
+            self.watch
+                .give_up(|place| self.running.iter().any(|running| running.place == place));
         }
-        if self.advance_plans(may_ask, performer)? {
+        let repeated = self.watch.repeated();
+        let lets_go = |running: &Running| repeated.is_none_or(|(_, place)| running.place == place);
+        if let Some((by, place)) = repeated.filter(|_| !self.running.iter().any(lets_go)) {
+            return self.repeat(by, place, performer).map(|()| true);
+        }
+        if repeated.is_none() && self.advance_plans(may_ask, performer)? {
             return Ok(true);
         }
-        if let Some(running) = self
-            .running
-            .iter_mut()
-            .find(|running| running.can_proceed())
-        {
+        let mut all = self.running.iter_mut();
+        if let Some(running) = all.find(|running| lets_go(running) && running.can_proceed()) {
             running.proceed(&self.answers, self.has_limits, performer);
             return Ok(true);
         }
-        if let Some(place) = self.next_ready(may_ask).filter(|_| !is_doomed) {
+        if let Some(place) = self
+            .next_ready(may_ask)
+            .filter(|_| !is_doomed && repeated.is_none())
+        {
             return self.consider(place, performer).map(|()| true);
         }
-        let Some(over) = self
-            .running
-            .iter()
-            .position(|running| running.missing() == 0)
-        else {
+        let mut all = self.running.iter();
+        let Some(over) = all.position(|running| lets_go(running) && running.missing() == 0) else {
             return Ok(false);
         };
         let running = self.running.remove(over);
@@ -166,7 +205,9 @@ impl Run {
     }
 
     fn dooms(&self, running: &Running) -> bool {
-        running.is_doomed() && self.workflow.alternative(running.by).is_none()
+        running.is_doomed()
+            && (self.workflow.alternative(running.by).is_none()
+                || self.watch.is_repeated(running.place))
     }
 
     fn plan_dooms(&self, plan: &Plan) -> bool {
@@ -218,8 +259,11 @@ impl Run {
             changed: run.answers.event().clone(),
             origins: vec![Origin::whole(EVENT)],
         };
-        match result.and_then(|()| correction.apply(&mut self.answers.known)) {
-            Ok(()) => self.succeed(&planner, run.answer(), performer)?,
+        match result {
+            Ok(()) => {
+                self.correct(planner.by, &[correction])?;
+                self.succeed(&planner, run.answer(), performer)?;
+            }
             Err(why) => self.fail(planner.by, planner.place, &why, performer)?,
         }
         Ok(true)
@@ -283,15 +327,13 @@ impl Run {
         place: usize,
         performer: &mut Stopping<impl Performer>,
     ) -> Result<(), String> {
-        match self.answers.is_wanted(place) {
-            Ok(true) => self.begin(place, place, performer),
-            Ok(false) => {
-                self.answers.remove(place);
-                self.end_step(place);
-                Ok(())
-            }
-            Err(why) => self.fail(place, place, &why, performer),
+        if self.answers.is_wanted(place, performer)? {
+            return self.begin(place, place, performer);
         }
+        self.answers.remove(place);
+        self.end_step(place);
+        self.watch.passed.insert(place, Passed::Skipped);
+        Ok(())
     }
 
     /// Lets the step `by` perform the step `place`.
@@ -304,16 +346,34 @@ impl Run {
         let Some(step) = self.workflow.steps.get(by) else {
             return Ok(());
         };
-        match self.answers.parts(step, place, performer) {
+        self.watch.passed.remove(&place);
+        let may_change =
+            |target: &String| !target.contains('/') && self.workflow.team.may_change(target);
+        let is_checked = step.targets.iter().any(may_change) && self.is_checked(by);
+        match self.answers.parts(step, (place, is_checked), performer) {
             Ok(parts) => {
-                let mut running = Running::new(step.clone(), (by, place), parts);
-                running.proceed(&self.answers, self.has_limits, performer);
+                let mut step = step.clone();
+                if let Some(Take::Agree(_, test)) = &mut step.take {
+                    test.bind(&self.answers.known);
+                }
+                let mut running = Running::new(step, (by, place), parts);
+                if self.watch.lets_go(place) {
+                    running.proceed(&self.answers, self.has_limits, performer);
+                }
                 self.running.push(running);
                 self.set(place, Phase::Running);
                 Ok(())
             }
             Err(why) => self.fail(by, place, &why, performer),
         }
+    }
+
+    /// True if an earlier step has checked a part of this step's input.
+    fn is_checked(&self, place: usize) -> bool {
+        !self
+            .workflow
+            .checked_fields(place, self.watch.is_checked)
+            .is_empty()
     }
 
     fn set(&mut self, place: usize, phase: Phase) {
@@ -344,25 +404,34 @@ impl Run {
         if !open.is_empty() {
             performer.cancel(&open);
         }
+        self.watch.has_acted |= self.workflow.acts(running.by);
         // Neither `else` nor another round may do again what has taken effect.
-        if let Some(why) = running.lacks_own_answer() {
+        if let Some(why) = running
+            .lacks_own_answer()
+            .or_else(|| running.leftover(&self.workflow.team))
+        {
             return Err(format!("{}: {why}", self.workflow.name(running.by)));
         }
-        let answer = running.answer().and_then(|answer| {
-            let corrections: Vec<_> = running.parts.iter().filter_map(Part::correction).collect();
-            self.answers
-                .correct(running.by, running.place, &answer, &corrections)?;
-            Ok(answer)
-        });
-        let planned = match (answer, &running.step.plan) {
-            (Ok(answer), None) => return self.succeed(&running, answer, performer),
-            (Ok(answer), Some(allowed)) => Workflow::planned(&answer, allowed),
-            (Err(why), _) => Err(why),
+        let answer = match (running.answer(), running.doubt()) {
+            (Err(why), Some(doubt)) => {
+                return Err(format!("{}: {why}; {doubt}", running.step.name()));
+            }
+            (Err(why), None) => return self.fail(running.by, running.place, &why, performer),
+            (Ok(answer), _) => answer,
         };
-        match planned {
+        UndoList::name_cut_off(&running, &self.answers, performer);
+        self.take_approvals(&running, &answer)?;
+        let Some(allowed) = &running.step.plan else {
+            return self.succeed(&running, answer, performer);
+        };
+        match Workflow::planned(&answer, allowed, &self.workflow.team) {
             Ok(workflow) => {
-                let (team, event) = (self.workflow.team.clone(), self.answers.event().clone());
-                let mut run = Run::new(Workflow { team, ..workflow }, event.clone());
+                let event = self.answers.event().clone();
+                let is_checked = !self
+                    .workflow
+                    .checked_paths(running.by, self.watch.is_checked)
+                    .is_empty();
+                let mut run = Run::new(workflow, event.clone(), is_checked);
                 run.has_limits |= self.has_limits;
                 self.plans.push(Plan {
                     planner: running,
@@ -388,22 +457,30 @@ impl Run {
             .iter()
             .filter(is_done)
             .filter_map(|part| part.task.clone());
-        let is_good = running
-            .step
-            .until
-            .as_ref()
-            .is_none_or(|until| until.holds(&answer));
         let work = Work {
             tasks: tasks.collect(),
             lost: running.lost(),
             answer,
         };
-        self.answers.add(running.by, running.place, &work);
-        if !is_good {
-            return self.go_back(running, performer);
+        let (by, place) = (running.by, running.place);
+        let before = self
+            .watch
+            .is_repeated(place)
+            .then(|| Rc::new(self.answers.known.clone()));
+        self.answers.add(by, place, &work);
+        let until = running.step.until.as_ref();
+        let until = until.map(|until| {
+            until
+                .conditions()
+                .truth(Some(&work.answer), &self.answers.known)
+        });
+        match until.unwrap_or(Truth::True) {
+            Truth::True => {}
+            Truth::False => return self.go_back(running, performer),
+            Truth::Unknown(why) => return Err(format!("{}: {why}", running.step.name())),
         }
-        self.end_step(running.place);
-        Ok(())
+        self.end_step(place);
+        self.pass(running, before.as_ref())
     }
 
     /// Lets another step replace the failed one, or ends the workflow.
@@ -415,10 +492,19 @@ impl Run {
         performer: &mut Stopping<impl Performer>,
     ) -> Result<(), String> {
         let failed = format!("{}: {why}", self.workflow.name(by));
-        let Some(other) = self.workflow.alternative(by) else {
+        // The steps behind a repeated one have begun, so it is too late to leave them out.
+        let Some(other) = self
+            .workflow
+            .alternative(by)
+            .filter(|_| !self.watch.is_repeated(place))
+        else {
             return Err(failed);
         };
-        if !self.answers.is_wanted(other)? || !self.undo.replace(by, performer) {
+        let is_wanted = self
+            .answers
+            .is_wanted(other, performer)
+            .map_err(|why| format!("{failed}; {why}"))?;
+        if !is_wanted || !self.undo.replace(&BTreeSet::from([by]), false, performer) {
             return Err(failed);
         }
         // The steps between the two must not be done, such as a payment after a refused approval.
@@ -430,51 +516,24 @@ impl Run {
             {
                 self.set(between, Phase::Running);
                 self.skipped.push((place, between));
+                let why = format!(
+                    "{} has replaced {}",
+                    self.workflow.name(other),
+                    self.workflow.name(by)
+                );
+                performer.note(&StepNote {
+                    step: self.workflow.name(between),
+                    outcome: StepOutcome::LeftOut { why },
+                });
             }
         }
         self.begin(other, place, performer)
     }
 
-    /// Repeats the steps between an earlier one and this one. Other branches are not repeated.
-    fn go_back(
-        &mut self,
-        running: &Running,
-        performer: &mut Stopping<impl Performer>,
-    ) -> Result<(), String> {
-        let Running {
-            step, by, place, ..
-        } = running;
-        let count = self.times.get_mut(*place).map_or(0, |times| {
-            *times += 1;
-            *times
-        });
-        if count >= step.times.unwrap_or(TIMES) {
-            let until = step.until.as_ref().map(ToString::to_string);
-            let until = until.unwrap_or_default();
-            let why = format!("`{until}` does not hold after {count} attempts");
-            return self.fail(*by, *place, &why, performer);
-        }
-        let back = step
-            .back
-            .as_ref()
-            .and_then(|back| self.workflow.place(back));
-        let back = back.unwrap_or(*place);
-        for other in back..=*place {
-            if self.workflow.leads_to(back, other) && self.workflow.leads_to(other, *place) {
-                self.set(other, Phase::Waiting);
-            }
-        }
-        // The next round may not need the alternative that has made this one leave out steps.
-        for (_, other) in Vec::from_iter(self.skipped.extract_if(.., |(failed, _)| failed == place))
-        {
-            self.set(other, Phase::Waiting);
-        }
-        Ok(())
-    }
-
     /// Cancels all open tasks, and takes over what the plans have to undo.
     fn cancel(&mut self, performer: &mut Stopping<impl Performer>) {
         for running in &mut self.running {
+            running.look(performer);
             self.undo.note(running, &self.answers);
         }
         let open = Vec::from_iter(self.running.iter().flat_map(Running::open_tasks));

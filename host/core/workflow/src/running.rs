@@ -1,11 +1,16 @@
 //! A step that is being performed: which of its parts may begin, and when it has an answer.
 
-use crate::answers::{Answers, Part};
+use crate::answers::Answers;
+use crate::part::Part;
 use crate::performer::{Performer, TaskEvent};
-use crate::step::{Period, Step, Target};
+use crate::step::{Period, Step};
 use crate::stop::Stopping;
 use crate::take::{Outcome, Take};
-use serde_json::Value as Json;
+use crate::target::Target;
+use crate::team::Team;
+use manes_policy::grants::Truth;
+use manes_policy::marks::EFFECTS_STAY;
+use serde_json::{Map, Value as Json};
 
 const LEFT_OUT: &str = "it was left out";
 
@@ -35,7 +40,68 @@ impl Running {
     }
 
     fn outcomes(&self) -> Vec<(Outcome, usize)> {
-        self.parts.iter().map(Part::signed).collect()
+        let outcome = |part: &Part| match self.take() {
+            // No single agent has given the merged answer.
+            Take::Merge => (part.outcome.clone(), part.weight),
+            _ => part.signed(),
+        };
+        self.parts.iter().map(outcome).collect()
+    }
+
+    /// The failure of an inner workflow that could not undo its steps.
+    pub(crate) fn leftover(&self, team: &Team) -> Option<String> {
+        self.parts.iter().find_map(|part| match &part.outcome {
+            Outcome::Failed(why)
+                if team.undoing.contains(&part.target) && why.contains(EFFECTS_STAY) =>
+            {
+                Some(why.clone())
+            }
+            _ => None,
+        })
+    }
+
+    /// Why it is unclear whether it has lost its vote.
+    pub(crate) fn doubt(&self) -> Option<String> {
+        self.take().doubt(&self.outcomes())
+    }
+
+    /// True if its people give votes. Their changes count only when the step has chosen among their answers.
+    pub(crate) fn is_vote(&self) -> bool {
+        self.take().is_vote()
+    }
+
+    /// Whether the people who have decided a vote have approved the values that are `known` now.
+    pub(crate) fn counts_approvals_of(&self, known: &Map<String, Json>) -> bool {
+        let counts = |part: &&Part| match (&part.outcome, self.step.vote()) {
+            (Outcome::Done(answer), test) => {
+                part.asks && test.is_none_or(|test| test.truth_for(answer) == Truth::True)
+            }
+            _ => false,
+        };
+        let is_current = |part: &Part| {
+            let approved = part.approved().unwrap_or_default();
+            part.origins
+                .iter()
+                .all(|origin| origin.agrees(&approved, known))
+        };
+        let mut counted = self.parts.iter().filter(counts).peekable();
+        match self.step.vote() {
+            Some(_) => counted.all(is_current),
+            None => counted.peek().is_none() || counted.any(is_current),
+        }
+    }
+
+    /// The first part with a change that the run has to take over before anything else begins.
+    pub(crate) fn changed_part(&self) -> Option<usize> {
+        let is_vote = self.is_vote();
+        self.parts.iter().position(|part| {
+            let has_answer = part.is_question() || part.changes.is_some();
+            part.is_returned()
+                || (has_answer
+                    && !is_vote
+                    && !part.is_absorbed
+                    && matches!(part.outcome, Outcome::Done(_)))
+        })
     }
 
     fn has_failed_part(&self) -> bool {
@@ -139,7 +205,7 @@ impl Running {
         has_limits: bool,
         performer: &mut Stopping<impl Performer>,
     ) {
-        while self.parts.iter().any(Part::is_pending) {
+        while self.parts.iter().any(Part::is_pending) && self.changed_part().is_none() {
             if self.is_settled() {
                 let pending = self.parts.iter_mut().filter(|part| part.is_pending());
                 return pending
@@ -183,7 +249,7 @@ impl Running {
         let earlier = self.before(index);
         let has_refused = |gate: &Part| gate.asks && matches!(gate.outcome, Outcome::Failed(_));
         let mut input = part.input.clone();
-        let mut corrections = earlier.iter().filter_map(Part::correction);
+        let mut corrections = earlier.iter().filter_map(Part::new_correction);
         let approved = match earlier.iter().any(has_refused) {
             true => Err(LEFT_OUT.to_owned()),
             false => corrections.try_for_each(|correction| correction.apply_to(&mut input)),
@@ -203,6 +269,7 @@ impl Running {
             topic: &part.target,
             to: part.to.as_deref(),
             data: part.input.clone(),
+            is_checked: part.is_checked,
         }));
         match performer.start(&events) {
             Ok(tasks) => {
@@ -223,6 +290,23 @@ impl Running {
         self.step
             .within
             .map(|within| (self.started_ms.saturating_add(within.ms()), within))
+    }
+
+    /// Takes the answers that have arrived while nobody waited for them.
+    pub(crate) fn look(&mut self, performer: &mut impl Performer) {
+        let tasks = Vec::from_iter(self.open_tasks());
+        let is_needed = self.step.undo_with.is_some() && !tasks.is_empty();
+        let outcomes = is_needed
+            .then(|| performer.wait(&tasks, 0, None).ok())
+            .flatten();
+        let open = self
+            .parts
+            .iter_mut()
+            .filter(|part| part.outcome == Outcome::Open && part.task.is_some());
+        for (part, outcome) in open.zip(outcomes.unwrap_or_default()) {
+            part.outcome = outcome;
+            part.changes = part.task.as_ref().and_then(|task| performer.changes(task));
+        }
     }
 
     /// Waits until one of these steps may have something new. After the time of a step, its open tasks have failed.

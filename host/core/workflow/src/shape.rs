@@ -3,17 +3,40 @@
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
+use std::collections::BTreeSet;
 
 /// The form of a value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
+#[serde(
+    untagged,
+    expecting = "write \"text\", \"bool\" or \"number\", a list of one of these, a list of at least two different words, or a table of fields"
+)]
 pub enum AnswerShape {
     /// A simple value.
     Simple(SimpleShape),
     /// A list of values with the same form.
     List([Box<Self>; 1]),
+    /// One of these words.
+    Words(Words),
     /// An object with these fields. A model writes them in this order, so a reason can come before its verdict.
     Object(IndexMap<String, Self>),
+}
+
+/// The allowed words of a field: at least two, which no condition can confuse.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "Vec<String>")]
+pub struct Words(Vec<String>);
+
+impl TryFrom<Vec<String>> for Words {
+    type Error = &'static str;
+
+    fn try_from(words: Vec<String>) -> Result<Self, Self::Error> {
+        let distinct = BTreeSet::from_iter(words.iter().map(|word| word.trim().to_lowercase()));
+        match words.len() > 1 && distinct.len() == words.len() {
+            true => Ok(Self(words)),
+            false => Err("at least two different words are needed"),
+        }
+    }
 }
 
 /// The form of a simple value.
@@ -37,6 +60,7 @@ impl AnswerShape {
             Self::Simple(SimpleShape::Bool) => json!({ "type": "boolean" }),
             Self::Simple(SimpleShape::Number) => json!({ "type": "number" }),
             Self::List([item]) => json!({ "type": "array", "items": item.schema() }),
+            Self::Words(words) => json!({ "type": "string", "enum": words }),
             Self::Object(fields) => {
                 let properties = fields
                     .iter()

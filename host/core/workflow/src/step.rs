@@ -3,20 +3,20 @@
 use crate::condition::Test;
 use crate::recipient::Recipient;
 use crate::take::{Take, Tolerance};
+use crate::target::Target;
 use crate::team::Team;
+use manes_policy::grants::Truth;
 use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::num::NonZeroU16;
 use std::str::FromStr;
 
-/// The name under which steps find the event of the workflow.
-pub(crate) const EVENT: &str = "event";
 /// How often a step with `until` is done at most, if it does not say it.
 pub(crate) const TIMES: u32 = 3;
 /// The largest value of `times`.
-const TIMES_MAX: u32 = 1_000;
+pub(crate) const TIMES_MAX: u32 = 1_000;
 
 /// A workflow.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -85,12 +85,16 @@ pub struct Step {
     #[cfg_attr(feature = "schema", schemars(extend("minItems" = 1)))]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["plan", ["left", "right"]])))]
     pub after: Option<Names>,
-    /// The step is skipped unless this [condition](rules.md#conditions) holds. It fails if the event has no such
-    /// field. A step that asks people also fails if an earlier answer has none.
+    /// The step is skipped if this [condition](reference/workflows.md#conditions) is false. The workflow fails if that is unclear.
     #[serde(rename = "if", default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["event.amount > 1000"])))]
     pub condition: Option<Test>,
+    /// The step is skipped if this condition is true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["find.contact? = null"])))]
+    pub unless: Option<Test>,
     /// A condition on the answer. If it does not hold, the workflow goes back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "String", extend("examples" = ["ok = true"])))]
@@ -104,6 +108,10 @@ pub struct Step {
     #[cfg_attr(feature = "schema", schemars(range(min = 1, max = TIMES_MAX)))]
     #[cfg_attr(feature = "schema", schemars(extend("default" = TIMES)))]
     pub times: Option<u32>,
+    /// Whether a loop keeps or undoes the effects of its rejected rounds. A loop over a step with an `undo` has to say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["undo", "keep"])))]
+    pub rounds: Option<Rounds>,
     /// The path of a list. The step is done for each item, at the same time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["planner.searches"])))]
@@ -145,6 +153,17 @@ pub struct Step {
     pub otherwise: Option<String>,
 }
 
+/// What becomes of the effects of a round that `until` rejects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(inline))]
+#[serde(rename_all = "lowercase")]
+pub enum Rounds {
+    /// They stay, unless the workflow fails.
+    Keep,
+    /// They are undone before the next round.
+    Undo,
+}
+
 /// One text, or a list of texts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -162,32 +181,6 @@ impl Names {
         match self {
             Self::One(one) => std::slice::from_ref(one).iter(),
             Self::Many(many) => many.iter(),
-        }
-    }
-}
-
-/// The beginning of targets that run an earlier step again.
-const PROOF: &str = "proof/";
-
-/// A target: an agent, a tool, people, or a proof.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Target<'a> {
-    /// The agents that subscribe to this topic.
-    Topic(&'a str),
-    /// A tool, as `SERVER/TOOL`. `people/GROUP` asks people.
-    Tool(&'a str),
-    /// The agents of an earlier step run again from their records, as `proof/STEP`.
-    Proof(&'a str),
-}
-
-impl<'a> Target<'a> {
-    /// Reads a target. Only topics have no slash.
-    #[must_use]
-    pub fn of(text: &'a str) -> Self {
-        match text.strip_prefix(PROOF) {
-            Some(step) => Self::Proof(step),
-            None if text.contains('/') => Self::Tool(text),
-            None => Self::Topic(text),
         }
     }
 }
@@ -252,9 +245,11 @@ impl Step {
             input: None,
             after: None,
             condition: None,
+            unless: None,
             until: None,
             back: None,
             times: None,
+            rounds: None,
             each: None,
             to: None,
             take: None,
@@ -284,46 +279,54 @@ impl Step {
         weight.map_or(1, |weight| weight.get().into())
     }
 
-    /// Checks that the keys of the step fit together.
-    fn check_keys(&self) -> Result<(), String> {
-        let is_vote = matches!(self.take, Some(Take::Agree(..) | Take::Most(_)));
-        if !self.weights.is_empty() && !is_vote {
-            return Err(
-                "`weights` needs a vote: take = \"N of CONDITION\" or \"most PATH\"".to_owned(),
-            );
-        }
-        if self.partial && !self.has_several() {
-            return Err("`partial` needs `each`, a list of targets, or to = \"all\"".to_owned());
-        }
-        if self.undo_with.is_some() && self.undo.is_none() {
-            return Err("`undo_with` needs `undo`".to_owned());
-        }
-        let is_target = |name: &&String| self.targets.iter().any(|target| target == *name);
-        let stranger = self.weights.keys().find(|name| !is_target(name));
-        if let (Some(name), None) = (stranger, &self.to) {
-            return Err(format!("`weights` names {name:?}, which is not in `do`"));
-        }
-        let Some(Take::First(wanted) | Take::Agree(wanted, _)) = self.take else {
-            return Ok(());
+    /// The paths in `with`, `each` and `to`.
+    pub fn input_paths(&self) -> impl Iterator<Item = &String> {
+        let recipient = match &self.to {
+            Some(Recipient::At(path)) => Some(path),
+            _ => None,
         };
-        let weight = |target: &String| self.weight(target, None);
-        let votes: usize = self.targets.iter().map(weight).sum();
-        let is_known = self.each.is_none() && self.to != Some(Recipient::All) && stranger.is_none();
-        match (is_known && wanted > votes, self.weights.is_empty()) {
-            (true, true) => Err(format!(
-                "`take` needs {wanted} answers, and `do` has {votes} targets"
-            )),
-            (true, false) => Err(format!(
-                "`take` needs {wanted} votes, and the targets have {votes}"
-            )),
-            (false, _) => Ok(()),
-        }
+        let inputs = self.with.iter().flat_map(Names::iter);
+        inputs.chain(&self.each).chain(recipient)
     }
 
-    /// The paths in `with`, `undo_with` and `each`.
-    pub fn paths(&self) -> impl Iterator<Item = &String> {
-        let inputs = self.with.iter().chain(&self.undo_with);
-        inputs.flat_map(Names::iter).chain(&self.each)
+    /// The conditions that decide whether it is done.
+    pub fn guards(&self) -> impl Iterator<Item = &Test> {
+        self.condition.iter().chain(&self.unless)
+    }
+
+    /// The paths on both sides of these conditions.
+    pub(crate) fn guard_paths(&self) -> impl Iterator<Item = String> {
+        let guards = self.guards();
+        guards.flat_map(|test| test.paths().chain(test.right_paths()))
+    }
+
+    /// True if these conditions read the answer of the step `name`.
+    #[must_use]
+    pub fn is_guarded_by(&self, name: &str) -> bool {
+        self.guard_paths().any(|path| source(&path) == name)
+    }
+
+    /// These conditions in words.
+    pub(crate) fn guard_text(&self) -> String {
+        let when = self.condition.iter().map(|test| format!("if {test}"));
+        let unless = self.unless.iter().map(|test| format!("unless {test}"));
+        Vec::from_iter(when.chain(unless)).join(" ")
+    }
+
+    /// Whether it is to be done, given the event and the answers so far.
+    pub(crate) fn truth(&self, named: &Map<String, Json>) -> Truth {
+        let truth = |test: &Test| test.conditions().truth(None, named);
+        let exempt = self.unless.as_ref().map_or(Truth::False, truth);
+        (self.condition.as_ref().map_or(Truth::True, truth)).and(exempt.negated())
+    }
+
+    /// The condition of a vote, if it is one.
+    #[must_use]
+    pub const fn vote(&self) -> Option<&Test> {
+        match &self.take {
+            Some(Take::Agree(_, test)) => Some(test),
+            _ => None,
+        }
     }
 
     /// True if the step has a list of answers.
@@ -334,7 +337,50 @@ impl Step {
     }
 }
 
+/// The name of the event or the step with which a path begins.
+pub(crate) fn source(path: &str) -> &str {
+    path.split('.').next().unwrap_or(path)
+}
+
 impl Workflow {
+    /// True if a step asks people, itself or through another workflow.
+    #[must_use]
+    pub fn asks(&self, place: usize) -> bool {
+        let mut targets = self
+            .steps
+            .get(place)
+            .into_iter()
+            .flat_map(|step| step.targets.iter());
+        targets.any(|target| self.team.asks(target))
+    }
+
+    /// True if a step can have an effect.
+    #[must_use]
+    pub fn acts(&self, place: usize) -> bool {
+        self.steps.get(place).is_some_and(|step| {
+            step.plan.is_some() || step.targets.iter().any(|target| self.team.acts(target))
+        })
+    }
+
+    /// The step itself, and then each step that can replace it.
+    pub fn with_alternatives(&self, place: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(Some(place), |place| self.alternative(*place))
+    }
+
+    /// The steps that are repeated if the `until` of the step `by` rejects the step `place`, with their alternatives.
+    pub(crate) fn loop_of(&self, by: usize, place: usize) -> BTreeSet<usize> {
+        let back = self
+            .steps
+            .get(by)
+            .and_then(|step| self.place(step.back.as_ref()?));
+        let back = back.unwrap_or(place);
+        let between = (back..=place)
+            .filter(|other| self.leads_to(back, *other) && self.leads_to(*other, place));
+        between
+            .flat_map(|other| self.with_alternatives(other))
+            .collect()
+    }
+
     /// The place of the step with this name.
     #[must_use]
     pub fn place(&self, name: &str) -> Option<usize> {
@@ -412,155 +458,6 @@ impl Workflow {
                 let mut earlier = earlier.filter(|place| !self.is_alternative(*place));
                 earlier.next().into_iter().collect()
             }
-        }
-    }
-
-    /// Checks the names in the steps.
-    ///
-    /// # Errors
-    /// The first mistake, and how to correct it.
-    pub fn check(&self) -> Result<(), String> {
-        self.check_steps().map_err(|(_, why)| why)
-    }
-
-    /// Like [`Workflow::check`].
-    ///
-    /// # Errors
-    /// The first mistake, with the index of its step if it belongs to one.
-    #[expect(clippy::too_many_lines, reason = "split it before it grows")]
-    pub fn check_steps(&self) -> Result<(), (Option<usize>, String)> {
-        if self.steps.is_empty() {
-            return Err((
-                None,
-                "a workflow needs steps, as in steps = [{ do = \"writer\" }]".to_owned(),
-            ));
-        }
-        let mut names = BTreeSet::from([EVENT]);
-        for (place, step) in self.steps.iter().enumerate() {
-            let name = step.name();
-            let wrong = |why: String| Err((Some(place), format!("step {name}: {why}")));
-            if step.targets.iter().next().is_none() {
-                return Err((Some(place), format!("step {}: `do` is empty", place + 1)));
-            }
-            if matches!(&step.targets, Names::Many(many) if many.len() > 1) && step.name.is_none() {
-                return wrong("a step with several targets needs a `name`".to_owned());
-            }
-            if !names.insert(name) {
-                return wrong("another step has the same name; add `name`".to_owned());
-            }
-            let earlier = |other: &str| names.contains(other) && other != name;
-            let conditions = step.condition.iter().flat_map(Test::needed_paths);
-            let recipient = match &step.to {
-                Some(Recipient::At(path)) => Some(path),
-                _ => None,
-            };
-            let paths = step.paths();
-            if let Some(path) = recipient.filter(|path| {
-                let first = path.split('.').next().unwrap_or_default();
-                first != EVENT && self.place(first).is_none()
-            }) {
-                return wrong(format!(
-                    "`to` is \"all\", \"best\", a path such as \"bid.by\", or {{ {path} = 1 }} for the agent {path}"
-                ));
-            }
-            let paths = paths.chain(recipient);
-            for path in paths.cloned().chain(conditions) {
-                let first = path.split('.').next().unwrap_or_default();
-                // A loop can use the answer of a later step.
-                if first != EVENT && self.place(first).is_none() {
-                    return wrong(format!(
-                        "no step is named {first:?}; paths begin with `event` or a step"
-                    ));
-                }
-            }
-            for other in step.after.iter().flat_map(Names::iter).chain(&step.back) {
-                if !earlier(other) && step.back.as_deref() != Some(name) {
-                    return wrong(format!("{other:?} is not an earlier step"));
-                }
-            }
-            if let Some(other) = &step.otherwise {
-                let is_later = self.place(other).is_some_and(|other| other > place);
-                if !is_later {
-                    return wrong(format!(
-                        "`else` needs a later step, and {other:?} is not one"
-                    ));
-                }
-            }
-            let repeats = step.back.is_some() || step.times.is_some();
-            if repeats && step.until.is_none() {
-                return wrong("`back` and `times` need `until`".to_owned());
-            }
-            if step
-                .times
-                .is_some_and(|times| times == 0 || times > TIMES_MAX)
-            {
-                return wrong(format!("`times` must be from 1 to {TIMES_MAX}"));
-            }
-            for paths in step.with.iter().chain(&step.undo_with) {
-                let mut last_words = BTreeSet::new();
-                let mut words = paths.iter().map(|path| path.rsplit('.').next());
-                if let Some(twice) = words.find(|word| !last_words.insert(*word)) {
-                    let word = twice.unwrap_or_default();
-                    return wrong(format!(
-                        "two paths in `with` end in {word:?}; name the whole answers instead"
-                    ));
-                }
-            }
-            step.check_keys().or_else(wrong)?;
-            if step.input.is_some() && step.with.is_some() {
-                return wrong("`input` replaces `with`; remove one of them".to_owned());
-            }
-            let is_proof = |target: &String| matches!(Target::of(target), Target::Proof(_));
-            if step.undo.as_ref().is_some_and(is_proof) {
-                return wrong(format!("`undo` cannot be a `{PROOF}`"));
-            }
-            let mut planned = step.plan.iter().flat_map(Names::iter);
-            if planned.any(is_proof) {
-                return wrong(format!("a plan cannot use `{PROOF}`"));
-            }
-            let mut proofs = step
-                .targets
-                .iter()
-                .filter_map(|target| match Target::of(target) {
-                    Target::Proof(other) => Some(other),
-                    _ => None,
-                });
-            let is_proven = |other: &str| {
-                let other = self.place(other).filter(|other| *other < place);
-                let other = other.and_then(|other| self.steps.get(other));
-                other
-                    .filter(|other| other.plan.is_none())
-                    .is_some_and(|other| {
-                        let mut targets = other.targets.iter().map(|target| Target::of(target));
-                        targets.all(|target| matches!(target, Target::Topic(_)))
-                    })
-            };
-            if let Some(other) = proofs.find(|other| !is_proven(other)) {
-                return wrong(format!(
-                    "`{PROOF}` needs an earlier step that agents do, and {other:?} is not one"
-                ));
-            }
-            let mut targets = step.targets.iter().map(|target| Target::of(target));
-            let has_tool = targets.any(|target| !matches!(target, Target::Topic(_)));
-            if step.to.is_some() && has_tool {
-                return wrong("`to` chooses agents, so `do` needs a topic".to_owned());
-            }
-            if matches!(&step.to, Some(Recipient::Shares(shares)) if shares.values().all(|share| *share == 0))
-            {
-                return wrong("`to` needs agents, as in to = { old = 9, new = 1 }".to_owned());
-            }
-            if step.within.is_some() && has_tool {
-                return wrong("`within` limits agents; a tool has `timeout_s` in its own section, and people in [people.GROUP]".to_owned());
-            }
-            if step.take.is_some() && !step.has_several() {
-                return wrong("`take` needs `each`, a list of targets, or to = \"all\"".to_owned());
-            }
-        }
-        match &self.answer {
-            Some(answer) if self.place(answer).is_none() => {
-                Err((None, format!("`answer` names no step: {answer:?}")))
-            }
-            _ => Ok(()),
         }
     }
 }

@@ -3,7 +3,8 @@
 //! The run makes the same calls as that attempt, and the host answers them from the records. So the run learns what it has to
 //! undo, and nothing is done twice.
 
-use crate::performer::{Performer, TaskEvent};
+use crate::note::StepNote;
+use crate::performer::{Change, Performer, TaskEvent};
 use crate::recipient::Peer;
 use crate::step::Workflow;
 use crate::take::Outcome;
@@ -14,9 +15,13 @@ pub(crate) struct Stopping<'p, P> {
     performer: &'p mut P,
     workflow: &'p Workflow,
     calls: usize,
+    /// True once the run has looked at its tasks after the stop.
+    has_looked: bool,
     pub(crate) is_undoing: bool,
     /// What became of the undone steps, including those of plans.
     pub(crate) undone: String,
+    /// True once something could not be undone.
+    pub(crate) has_left_effects: bool,
 }
 
 impl<'p, P> Stopping<'p, P> {
@@ -25,8 +30,10 @@ impl<'p, P> Stopping<'p, P> {
             performer,
             workflow,
             calls: 0,
+            has_looked: false,
             is_undoing: false,
             undone: String::new(),
+            has_left_effects: false,
         }
     }
 
@@ -35,10 +42,22 @@ impl<'p, P> Stopping<'p, P> {
         Some(self.calls) > self.workflow.inherited
     }
 
+    /// True if a stopped run has not reached the last effect of the earlier attempt.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.workflow
+            .stop
+            .as_ref()
+            .is_some_and(|stop| self.calls < stop.after)
+    }
+
+    fn is_stopped(&self) -> bool {
+        let stop = self.workflow.stop.as_ref();
+        stop.is_some_and(|stop| self.calls >= stop.after) && !self.is_undoing
+    }
+
     /// The performer, for so many calls that count for the stop.
     fn spend(&mut self, calls: usize) -> Result<&mut P, String> {
-        let stop = self.workflow.stop.as_ref();
-        if stop.is_some_and(|stop| self.calls >= stop.after) && !self.is_undoing {
+        if self.is_stopped() {
             return Err("the workflow was stopped".to_owned());
         }
         self.calls += calls;
@@ -61,6 +80,10 @@ impl<P: Performer> Performer for Stopping<'_, P> {
         need: usize,
         within_ms: Option<u64>,
     ) -> Result<Vec<Outcome>, String> {
+        // The tasks may have ended since the last effect. A `need` of 0 returns their outcomes at once.
+        if self.is_stopped() && !std::mem::replace(&mut self.has_looked, true) {
+            return self.performer.wait(tasks, 0, None);
+        }
         self.spend(0)?.wait(tasks, need, within_ms)
     }
 
@@ -84,11 +107,11 @@ impl<P: Performer> Performer for Stopping<'_, P> {
         self.spend(1)?.ask(people, input)
     }
 
-    fn changes(&mut self, task: &str) -> Option<Json> {
+    fn changes(&mut self, task: &str) -> Option<Change> {
         self.performer.changes(task)
     }
 
-    fn changed_input(&mut self) -> Option<Json> {
+    fn changed_input(&mut self) -> Option<Change> {
         self.performer.changed_input()
     }
 
@@ -96,8 +119,20 @@ impl<P: Performer> Performer for Stopping<'_, P> {
         self.performer.lost_answer()
     }
 
-    fn pass_on(&mut self, changes: Json) {
-        self.performer.pass_on(changes);
+    fn pass_on(&mut self, change: Change) {
+        self.performer.pass_on(change);
+    }
+
+    fn is_checked(&self) -> bool {
+        self.performer.is_checked()
+    }
+
+    fn takes_single_value(&mut self, tool: &str) -> bool {
+        self.performer.takes_single_value(tool)
+    }
+
+    fn note(&mut self, note: &StepNote<'_>) {
+        self.performer.note(note);
     }
 
     fn warn(&mut self, text: &str) {

@@ -1,7 +1,9 @@
 //! How several answers of a step become one.
 
 use crate::condition::Test;
+use crate::note::shown;
 use crate::sum::sum;
+use manes_policy::grants::{Truth, value_at};
 use serde_json::{Map, Number, Value as Json};
 use std::fmt;
 use std::str::FromStr;
@@ -26,7 +28,7 @@ pub enum Take {
     First(usize),
     /// All answers, if so many of them meet the condition.
     Agree(usize, Test),
-    /// The most frequent answer, by the value at a path.
+    /// The most frequent answer, by the value at a path. A tie has none.
     Most(String),
     /// The answer with the smallest value at a path.
     Least(String),
@@ -92,15 +94,6 @@ impl fmt::Display for Take {
     }
 }
 
-/// The value at a path of names with dots. Numbers are places in lists.
-pub(crate) fn at<'a>(value: &'a Json, path: &str) -> Option<&'a Json> {
-    let mut names = path.split('.').filter(|name| !name.is_empty());
-    names.try_fold(value, |value, name| match value {
-        Json::Array(items) => items.get(name.parse::<usize>().ok()?),
-        other => other.get(name),
-    })
-}
-
 /// An answer in which a whole text such as `7` is a number. Only bids and sums read it in this way.
 fn with_numbers(answer: &Json) -> Json {
     match answer {
@@ -114,7 +107,7 @@ fn with_numbers(answer: &Json) -> Json {
 
 fn number(answer: &Json, path: &str) -> Result<Number, String> {
     let answer = with_numbers(answer);
-    let found = at(&answer, path).and_then(Json::as_number);
+    let found = value_at(&answer, path).and_then(Json::as_number);
     found
         .cloned()
         .ok_or_else(|| format!("an answer has no number at {path:?}"))
@@ -150,15 +143,32 @@ impl Take {
         let open: Vec<usize> = open.map(|(_, weight)| *weight).collect();
         let lacking = match self {
             Self::First(count) => count.saturating_sub(answers(outcomes).count()),
-            Self::Agree(count, test) => {
-                count.saturating_sub(votes(outcomes, |answer| test.holds(answer)))
-            }
+            Self::Agree(count, test) => count.saturating_sub(votes(outcomes, |answer| {
+                test.truth_for(answer) == Truth::True
+            })),
             _ => return open.len(),
         };
         match open.iter().sum::<usize>() < lacking {
             true => 0,
             false => fewest(open, lacking),
         }
+    }
+
+    /// Why a lost vote is unclear: it would have been won if the votes that cannot be read had been in favour.
+    pub(crate) fn doubt(&self, outcomes: &[(Outcome, usize)]) -> Option<String> {
+        let Self::Agree(count, test) = self else {
+            return None;
+        };
+        let unknown = answers(outcomes).find_map(|answer| match test.truth_for(answer) {
+            Truth::Unknown(why) => Some(why),
+            _ => None,
+        })?;
+        let open = outcomes
+            .iter()
+            .filter(|(outcome, _)| *outcome == Outcome::Open);
+        let open: usize = open.map(|(_, weight)| weight).sum();
+        let possible = votes(outcomes, |answer| test.truth_for(answer) != Truth::False);
+        (open + possible >= *count).then_some(unknown)
     }
 
     pub(crate) const fn is_vote(&self) -> bool {
@@ -234,7 +244,7 @@ impl Take {
             }
             Self::First(count) => Err(format!("{} of {count} answers: {}", all.len(), nothing())),
             Self::Agree(count, test) => {
-                let agreeing = votes(outcomes, |answer| test.holds(answer));
+                let agreeing = votes(outcomes, |answer| test.truth_for(answer) == Truth::True);
                 match agreeing >= *count {
                     true => Ok(all.into_iter().cloned().collect()),
                     false => {
@@ -245,16 +255,6 @@ impl Take {
                             .any(|(outcome, _)| *outcome == Outcome::Open)
                         {
                             why += ", and the open votes could not change that";
-                        }
-                        let is_absent =
-                            |path: &String| all.iter().all(|answer| at(answer, path).is_none());
-                        if let Some(path) = test
-                            .needed_paths()
-                            .into_iter()
-                            .find(is_absent)
-                            .filter(|_| !all.is_empty())
-                        {
-                            why += &format!("; no answer has {path:?}");
                         }
                         Err(why)
                     }
@@ -289,7 +289,7 @@ impl Take {
                 let mut merged = Map::new();
                 for answer in all {
                     let fields = answer.as_object().ok_or("an answer is not an object")?;
-                    merged.extend(fields.clone());
+                    merge(&mut merged, fields, "")?;
                 }
                 Ok(Json::Object(merged))
             }
@@ -297,24 +297,56 @@ impl Take {
     }
 }
 
-/// The first answer with the most frequent value at a path. Unless `partial`, no missing votes may be able to change that value.
+/// Adds the fields of an answer. Fails if another answer has another value in one of them.
+fn merge(
+    merged: &mut Map<String, Json>,
+    fields: &Map<String, Json>,
+    outer: &str,
+) -> Result<(), String> {
+    for (name, value) in fields {
+        let path = format!("{outer}{name}");
+        match (merged.entry(name).or_insert_with(|| value.clone()), value) {
+            (Json::Object(known), Json::Object(inner)) => merge(known, inner, &format!("{path}."))?,
+            (known, _) if Truth::of_equality(&path, known, value) == Truth::True => {}
+            (known, _) => {
+                let [one, other] = [known.clone(), value.clone()].map(shown);
+                return Err(format!(
+                    "the answers disagree about {path}, which is both {one} and {other}; give each target a step of its own"
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The first answer with the most frequent value at a path. No other value may be as frequent, not even with the votes that are only
+/// spelled differently, or, unless `partial`, with those that are missing.
 fn most(outcomes: &[(Outcome, usize)], path: &str, partial: bool) -> Result<Json, String> {
-    let has_value = |answer: &Json| at(answer, path).is_some();
-    let count = |answer: &Json| votes(outcomes, |other| at(other, path) == at(answer, path));
+    let truth = |one: &Json, other: &Json| match (value_at(one, path), value_at(other, path)) {
+        (Some(one), Some(other)) => Truth::of_equality(path, one, other),
+        _ => Truth::False,
+    };
+    let has_value = |answer: &Json| value_at(answer, path).is_some();
+    let count = |answer: &Json| votes(outcomes, |other| truth(other, answer) == Truth::True);
     let mut voters = Vec::from_iter(answers(outcomes).filter(|answer| has_value(answer)));
     voters.sort_by_cached_key(|answer| std::cmp::Reverse(count(answer)));
     let winner = *voters
         .first()
         .ok_or_else(|| format!("no answer has {path:?}"))?;
-    let second = voters
-        .iter()
-        .find(|other| at(other, path) != at(winner, path));
+    let is_rival = |answer: &Json| truth(answer, winner) != Truth::True;
+    let support = |rival: &Json| {
+        votes(outcomes, |other| {
+            is_rival(other) && truth(other, rival) != Truth::False
+        })
+    };
+    let rivals = voters.iter().filter(|answer| is_rival(answer));
+    let second = rivals.map(|rival| support(rival)).max().unwrap_or_default();
     let missing =
         outcomes.iter().map(|(_, weight)| weight).sum::<usize>() - votes(outcomes, has_value);
-    if !partial
-        && missing > 0
-        && second.map_or(0, |second| count(second)) + missing >= count(winner)
-    {
+    if second >= count(winner) {
+        return Err(format!("the vote on {path} is tied, so it has no winner"));
+    }
+    if !partial && second + missing >= count(winner) {
         return Err(format!(
             "the missing votes could change the result ({missing} of them)"
         ));

@@ -1,5 +1,6 @@
 //! What a workflow has to know about the other sections of its manifest.
 
+use crate::target::Target;
 use manes_policy::grants::PEOPLE;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -14,6 +15,8 @@ pub struct Team {
     pub changing: BTreeSet<String>,
     /// The other workflows that can have something to undo.
     pub undoing: BTreeSet<String>,
+    /// The topics that can change nothing: those of roles without tools, and of workflows that only ask them and people.
+    pub harmless: BTreeSet<String>,
     /// The workflow's own name, if it gives each question to itself as a task, so that its other branches go on.
     pub asks_as: Option<String>,
 }
@@ -35,11 +38,20 @@ impl Team {
         target.starts_with(PEOPLE) || (!target.contains('/') && self.asking.contains(target))
     }
 
+    /// True if a target can have an effect, so that it must not be done twice.
+    #[must_use]
+    pub fn acts(&self, target: &str) -> bool {
+        let is_proof = matches!(Target::of(target), Target::Proof(_));
+        !(is_proof || target.starts_with(PEOPLE) || self.harmless.contains(target))
+    }
+
     pub(crate) fn may_change(&self, target: &str) -> bool {
         self.asks(target) || self.changing.contains(target)
     }
 
-    pub(crate) fn is_asking_tool(&self, target: &str) -> bool {
+    /// True for a tool that a rule can ask about.
+    #[must_use]
+    pub fn is_asking_tool(&self, target: &str) -> bool {
         !self.asks(target) && self.asking.contains(target)
     }
 }

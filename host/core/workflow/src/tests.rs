@@ -6,7 +6,7 @@ mod doubts;
 mod reference;
 mod votes;
 
-use crate::{Outcome, Peer, Performer, TaskEvent, Workflow, run};
+use crate::{Change, Outcome, Peer, Performer, StepNote, TaskEvent, Workflow, run};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -23,6 +23,7 @@ struct Table {
     flow_number: u64,
     /// What a person makes of the input of `t/asked`.
     changed: Option<Json>,
+    notes: Vec<Json>,
 }
 
 impl Table {
@@ -42,7 +43,9 @@ impl Table {
 
 impl Performer for Table {
     fn start(&mut self, events: &[TaskEvent<'_>]) -> Result<Vec<String>, String> {
-        let start = |TaskEvent { topic, to, data }: &TaskEvent<'_>| {
+        let start = |TaskEvent {
+                         topic, to, data, ..
+                     }: &TaskEvent<'_>| {
             let name = to.map_or_else(|| (*topic).to_owned(), |to| format!("{topic}@{to}"));
             let outcome = self.answer(&name, data);
             self.tasks.push(outcome);
@@ -96,20 +99,37 @@ impl Performer for Table {
                 topic: people,
                 to: None,
                 data,
+                is_checked: false,
             }])?
             .remove(0))
     }
 
-    fn changes(&mut self, _: &str) -> Option<Json> {
+    fn changes(&mut self, _: &str) -> Option<Change> {
         None
     }
 
-    fn changed_input(&mut self) -> Option<Json> {
+    fn changed_input(&mut self) -> Option<Change> {
         let is_asked = self.done.last()?.starts_with("t/asked");
-        self.changed.clone().filter(|_| is_asked)
+        let values = self.changed.clone().filter(|_| is_asked)?;
+        Some(Change {
+            values,
+            is_returned: false,
+        })
     }
 
-    fn pass_on(&mut self, _: Json) {}
+    fn pass_on(&mut self, _: Change) {}
+
+    fn is_checked(&self) -> bool {
+        false
+    }
+
+    fn takes_single_value(&mut self, tool: &str) -> bool {
+        tool != "t/named"
+    }
+
+    fn note(&mut self, note: &StepNote<'_>) {
+        self.notes.push(json!(note));
+    }
 
     fn warn(&mut self, text: &str) {
         self.done.push(format!("warn {text}"));
@@ -317,8 +337,14 @@ fn a_refused_approval_prevents_the_payment() {
         Ok(json!("mail"))
     );
     let mut missing = Table::default();
-    assert_eq!(run(&steps, json!({}), &mut missing), Ok(json!("sorry")));
-    assert_eq!(missing.done, ["sorry {}"]);
+    let why = run(&steps, json!({}), &mut missing).unwrap_err();
+    assert!(why.starts_with("boss: event.amount is missing"), "{why}");
+    assert_eq!(missing.done, [""; 0]);
+    let skipped = json!({ "step": "boss", "outcome": "skipped", "condition": "event.amount > 1000", "values": { "event.amount": 5 } });
+    assert_eq!(small.notes, [skipped]);
+    let left_out =
+        |step| json!({ "step": step, "outcome": "left-out", "why": "sorry has replaced boss" });
+    assert_eq!(table.notes, ["pay", "mail"].map(left_out));
 }
 
 #[test]
@@ -351,11 +377,13 @@ fn answers_of_a_list_become_one() {
     assert_eq!(price("min price", &[3, 2, 4]), 2);
     assert_eq!(answer("min price", &[3, 0]), Err("bid: no bid".to_owned()));
     assert_eq!(price("max price", &[3, 5, 4]), 5);
-    assert_eq!(price("most price", &[3, 4, 4, 3]), 3);
+    assert_eq!(price("most price", &[3, 4, 4]), 4);
     assert_eq!(answer("sum price", &[3, 4]), Ok(json!(7)));
-    assert_eq!(
-        answer("merge", &[3, 4]),
-        Ok(json!({ "p3": 1, "p4": 1, "price": 4 }))
+    assert_eq!(answer("merge", &[3, 3]), Ok(json!({ "p3": 1, "price": 3 })));
+    let conflict = answer("merge", &[3, 4]).unwrap_err();
+    assert!(
+        conflict.contains("price, which is both 3 and 4"),
+        "{conflict}"
     );
     assert_eq!(
         answer("2", &[0, 3, 4, 5])
@@ -395,10 +423,6 @@ fn mistakes_are_found_before_the_first_event() {
         (json!([{ "do": "a" }, { "do": "a" }]), "same name"),
         (json!([{ "do": ["a", "b"] }]), "needs a `name`"),
         (
-            json!([{ "do": "a", "with": "b.c" }]),
-            "no step is named \"b\"",
-        ),
-        (
             json!([{ "do": "a", "after": "b" }, { "do": "b" }]),
             "not an earlier step",
         ),
@@ -411,10 +435,6 @@ fn mistakes_are_found_before_the_first_event() {
         (json!([{ "do": "a", "take": "all" }]), "needs `each`"),
         (json!([{ "do": "a", "within": "10" }]), "not a time"),
         (json!([{ "do": "a", "else": "b" }]), "needs a later step"),
-        (
-            json!([{ "do": "a", "if": "evnt.amount > 1" }]),
-            "no step is named \"evnt\"",
-        ),
         (
             json!([{ "do": "a", "with": ["event.a.x", "event.b.x"] }]),
             "end in \"x\"",

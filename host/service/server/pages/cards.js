@@ -59,6 +59,8 @@ export class Cards extends Page {
   cards = new Map();
   /** The number of letters that have no card yet. */
   following = 0;
+  /** The keys of removed cards, which a list that was read earlier still has. @type {Set<string>} */
+  removed = new Set();
 
   /** @param {Map<string, unknown>} changed */
   willUpdate(changed) {
@@ -74,6 +76,7 @@ export class Cards extends Page {
 
   arrived() {
     const open = new Map(this.letters.map((letter) => [keyOf(letter), letter]));
+    for (const key of this.removed) if (!open.delete(key)) this.removed.delete(key);
     for (const card of this.cards.values()) {
       const now = open.get(card.key);
       open.delete(card.key);
@@ -120,13 +123,13 @@ export class Cards extends Page {
 
   /** The row above the cards. @param {unknown} own */
   bar(own) {
-    const remove = async () => {
-      const closed = [...this.cards.values()].filter(({ outcome }) => outcome);
-      // Without a new list, these letters would return.
-      await this.load();
-      if (this.error) return;
-      const open = new Set(this.letters.map(keyOf));
-      for (const { key } of closed) if (!open.has(key)) this.cards.delete(key);
+    // The cards move at the click, and not when a later answer of the host arrives.
+    const remove = () => {
+      for (const { key, outcome } of [...this.cards.values()]) {
+        if (!outcome) continue;
+        this.cards.delete(key);
+        this.removed.add(key);
+      }
       this.arrived();
       this.requestUpdate();
     };

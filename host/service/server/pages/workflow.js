@@ -109,7 +109,7 @@ class Workflow extends LitElement {
     return html`<li><button class="step ${state.replace(' ', '-')}" ?disabled=${first === undefined} @click=${() => go('flows', linked(this.flow.flow), { at: first }, true)}>
       <b>${inert(step.name)}</b> <em>${state}${parts.length > 1 ? `, ${many(parts.length, 'part')}` : ''}</em>
       ${by === step.name ? '' : html`<span>by ${inert(by)}</span>`}
-      ${step.rules.map((rule) => html`<span>${inert(rule.replace(/^undone by /, 'can be $&'))}</span>`)}
+      ${step.rules.map((rule) => html`<span>${inert(rule)}</span>`)}
       ${outcomes.map((text) => html`<strong>${inert(text)}</strong>`)}</button></li>`;
   }
 

@@ -156,6 +156,7 @@ impl Sight {
         for attempt in &mut flow.activations {
             attempt.calls.clear();
             attempt.approvals.clear();
+            attempt.steps.clear();
             attempt.stderr.clear();
             attempt.stack.clear();
             if has_unstreamed && manifest.workflow.contains_key(&attempt.agent) {

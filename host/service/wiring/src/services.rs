@@ -52,6 +52,7 @@ impl Services {
             skills: Some(Arc::new(SkillsFactory)),
             embedders: Some(Arc::new(EmbedderFactory)),
             processes: Some(Arc::new(ConfinedProcesses)),
+            workflows: Some(manes_build::builder::WORKFLOW),
         }
     }
 

@@ -35,14 +35,17 @@ pub async fn refresh(manifest: &Manifest, home: &Path, report: impl Fn(&str)) ->
     build_locked(manifest, home, targets, &report).await
 }
 
+/// The component that executes workflows.
+pub static WORKFLOW: &[u8] = include_bytes!("../workflow.wasm");
+
 /// Writes the components of the program that the manifest uses, unless the files are up to date.
 ///
 /// # Errors
 /// A file cannot be written.
 pub fn write_own_components(manifest: &Manifest) -> Result<()> {
-    const COMPONENTS: [(&str, &[u8]); 3] = [
+    static COMPONENTS: [(&str, &[u8]); 3] = [
         (BLOBSTORE_COMPONENT, include_bytes!("../blobstore.wasm")),
-        (WORKFLOW_COMPONENT, include_bytes!("../workflow.wasm")),
+        (WORKFLOW_COMPONENT, WORKFLOW),
         (ROLE_COMPONENT, include_bytes!("../role.wasm")),
     ];
     for (path, component) in COMPONENTS {

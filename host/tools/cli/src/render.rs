@@ -1,5 +1,6 @@
 //! Text output: colours only on a terminal, escaped guest text, short ids.
 
+mod decisions;
 mod random;
 mod requests;
 pub(crate) mod tools;
@@ -319,40 +320,10 @@ fn branch(
                 .map(|about| format!("{below}  native: {}", plain(about))),
         );
         out.extend(log_notes(activation).map(|line| format!("{below}  {}", style.dim(&line))));
-        let with_details = |c: &CallView, inner: &str| {
-            let details = workspace::details(c, calls != Calls::Few, style).into_iter();
-            details.fold(
-                format!("{below}  {inner}{}", call(c, style)),
-                |text, line| text + &format!("\n{below}     {inner}{line}"),
-            )
-        };
         let missing = activation.calls.iter().find_map(tools::missing);
         out.extend(missing.map(|warning| format!("{below}  {}", style.bad(&plain(warning)))));
-        if calls != Calls::Few {
-            let mut folded = requests::Folded::new();
-            if calls == Calls::Folded {
-                folded = requests::fold(&activation.calls, style);
-                random::fold(&activation.calls, style, &mut folded);
-            }
-            // The calls of a capability are recorded before the agent's call that they served. Here
-            // they are shown below it.
-            let mut calls: Vec<&CallView> = activation.calls.iter().collect();
-            // The pipe of a native program only repeats the other calls.
-            calls.retain(|call| !call.function.starts_with(PROCESS) || call.ended.is_some());
-            calls.sort_by_key(|c| (c.parent.unwrap_or(c.call), c.parent.is_some(), c.record));
-            out.extend(calls.iter().filter_map(|c| {
-                let inner = if c.parent.is_some() { "  " } else { "" };
-                match folded.get(&c.record) {
-                    Some(line) => line.as_ref().map(|line| format!("{below}  {inner}{line}")),
-                    None => Some(with_details(c, inner)),
-                }
-            }));
-        } else {
-            let shown = activation.calls.iter().filter(|call| {
-                call.denied || tool(call).is_some() || call.function.starts_with(PROOF)
-            });
-            out.extend(shown.map(|c| with_details(c, "")));
-        }
+        let lines = call_lines(activation, &below, calls, style);
+        out.extend(decisions::among(lines, activation, &below, style));
         out.extend(activation.question.as_ref().map(|question| {
             let arguments = excerpt(&plain(&question.arguments.to_string()));
             let id = question.leaf.short();
@@ -367,10 +338,13 @@ fn branch(
                 style.dim(&arguments)
             )
         }));
+        // The events belong to the activation, so they stand once, below its last attempt.
+        let mut later = handlers.iter().skip(place + 1);
+        let is_final = later.all(|other| other.activation != activation.activation);
         for event in view
             .events
             .iter()
-            .filter(|e| e.emitted_by == Some(activation.activation))
+            .filter(|e| is_final && e.emitted_by == Some(activation.activation))
         {
             if let Some(data) = event
                 .data
@@ -393,6 +367,50 @@ fn branch(
             branch(view, &event.id, &below, calls, style, out);
         }
     }
+}
+
+/// The calls of an attempt, each with the index of its record.
+fn call_lines(
+    activation: &ActivationView,
+    below: &str,
+    calls: Calls,
+    style: Style,
+) -> Vec<(u64, String)> {
+    let with_details = |c: &CallView, inner: &str| {
+        let details = workspace::details(c, calls != Calls::Few, style).into_iter();
+        details.fold(
+            format!("{below}  {inner}{}", call(c, style)),
+            |text, line| text + &format!("\n{below}     {inner}{line}"),
+        )
+    };
+    if calls == Calls::Few {
+        let shown = activation
+            .calls
+            .iter()
+            .filter(|call| call.denied || tool(call).is_some() || call.function.starts_with(PROOF));
+        return shown.map(|c| (c.record, with_details(c, ""))).collect();
+    }
+    let mut folded = requests::Folded::new();
+    if calls == Calls::Folded {
+        folded = requests::fold(&activation.calls, style);
+        random::fold(&activation.calls, style, &mut folded);
+    }
+    folded.extend(activation.steps.iter().map(|step| (step.record, None)));
+    // The calls of a capability are recorded before the agent's call that they served. Here
+    // they are shown below it.
+    let mut calls: Vec<&CallView> = activation.calls.iter().collect();
+    // The pipe of a native program only repeats the other calls.
+    calls.retain(|call| !call.function.starts_with(PROCESS) || call.ended.is_some());
+    calls.sort_by_key(|c| (c.parent.unwrap_or(c.call), c.parent.is_some(), c.record));
+    let shown = calls.iter().filter_map(|c| {
+        let inner = if c.parent.is_some() { "  " } else { "" };
+        let line = match folded.get(&c.record) {
+            Some(line) => format!("{below}  {inner}{}", line.as_ref()?),
+            None => with_details(c, inner),
+        };
+        Some((c.record, line))
+    });
+    shown.collect()
 }
 
 fn line(activation: &ActivationView, style: Style) -> String {

@@ -233,7 +233,7 @@ fn a_group_is_notified_through_failures_and_a_kill() {
 #[test]
 fn a_change_against_the_rules_leaves_the_question_open() {
     let Refunds { desk, shop, _model } = Refunds::new("");
-    let rules = r#"shop/refund if amount from event and amount <= 100 ask leads", "shop/refund if amount > 100 ask other"#;
+    let rules = r#"shop/refund if amount from event and amount <= 100 ask leads"#;
     desk.write_manifest(
         &std::fs::read_to_string(desk.manifest())
             .unwrap()
@@ -252,9 +252,9 @@ fn a_change_against_the_rules_leaves_the_question_open() {
         )
     };
     for (arguments, why) in [
-        ("{}", "missing"),
+        (r#"{"amout":20}"#, "did you mean amount"),
         (r#"{"amount":21}"#, "do not allow"),
-        (r#"{"amount":900}"#, "approval of other"),
+        (r#"{"amount":"20"}"#, "a number"),
     ] {
         let refused = change(arguments).json(422);
         assert!(
@@ -264,5 +264,8 @@ fn a_change_against_the_rules_leaves_the_question_open() {
     }
     change(r#"{"amount":20}"#).json(200);
     until_type(&mut stream, "end");
-    assert_eq!(shop.calls(), [r#"refund {"amount":20}"#]);
+    assert_eq!(
+        shop.calls(),
+        [r#"refund {"order":"A7 <b>&<!channel>","amount":20}"#]
+    );
 }

@@ -137,7 +137,7 @@ fn a_write_without_its_answer_is_done_for_a_workflow() {
             "refund {}",
         ),
         (
-            format!("{{ {pay}, until = 'ok = true' }}, {save}"),
+            format!("{{ {pay}, until = 'ok = true', rounds = 'keep' }}, {save}"),
             3,
             "refund {}",
         ),

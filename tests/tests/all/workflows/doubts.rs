@@ -61,7 +61,10 @@ fn open_questions_stop_neither_each_other_nor_a_time_limit() {
         &format!(r#"answer {} yes --change {{"amount":900}}"#, ids[1]),
     )
     .run();
-    manes(&desk, &format!("answer {} yes", ids[0])).ok();
+    // That person has seen the old amount, and is asked again.
+    manes(&desk, &format!("answer {} yes", ids[0])).run();
+    assert_eq!(payments(), [""; 0]);
+    manes(&desk, &format!("answer {} yes", questions(&desk, 1)[0])).ok();
     assert_eq!(
         until("the payment", || payments().pop()),
         r#"pay {"amount":900}"#
@@ -165,4 +168,75 @@ fn a_thread_stays_with_its_share_until_that_agent_is_paused() {
     assert_eq!(sides(), first);
     manes(&desk, "pause new").ok();
     assert_eq!(sides(), ["old"; 8]);
+}
+
+#[test]
+fn a_flow_shows_what_was_skipped_approved_and_undone() {
+    let shop = Mock::tools(&["find", "hold", "free", "fail"], |call| {
+        let (text, is_error) = (r#"{"hits":[{"score":0.5}]}"#, call["name"] == "fail");
+        json!({ "content": [{ "type": "text", "text": text }], "isError": is_error }).to_string()
+    });
+    let desk = Desk::new(&format!(
+        "[people.boss]\n[people.audit]\n[workflow.lead]\nsteps = [
+            {{ do = 'shop/find' }},
+            {{ do = 'people/audit', if = 'find.hits.0.score > $event.limit' }},
+            {{ do = 'people/boss', with = 'event' }},
+            {{ do = 'shop/hold', with = ['event.amount'], undo = 'shop/free' }},
+            {{ do = 'shop/fail' }},
+        ]\n{}",
+        shop.server("shop")
+    ));
+    let flow = manes(&desk, r#"run lead {"amount":12.5,"limit":0.9} --json"#)
+        .exits(6)
+        .json();
+    let answer = format!(
+        r#"answer {} yes --change {{"amount":9.5}}"#,
+        questions(&desk, 1)[0]
+    );
+    manes(&desk, &answer).exits(3);
+    let shown = manes(&desk, "flow")
+        .arg(flow["flow"].as_str().unwrap())
+        .ok()
+        .stdout;
+    let lines = [
+        "step audit  skipped by `find.hits.0.score > $event.limit`, because find.hits.0.score is 0.5, event.limit is 0.9",
+        r#"has approved people/boss with {"amount":12.5,"limit":0.9}, changed to {"amount":9.5,"limit":0.9}"#,
+        "step hold  undone by shop/free",
+    ];
+    let places = lines.map(|line| shown.find(line).expect(&shown));
+    assert!(places.is_sorted(), "{shown}");
+}
+
+#[test]
+fn no_else_follows_an_inner_workflow_whose_effect_stays() {
+    let shop = Mock::tools(&["pay", "unpay", "close", "other"], |call| {
+        json!({ "content": [], "isError": call["name"] == "close" || call["name"] == "unpay" })
+            .to_string()
+    });
+    let desk = Desk::new(&format!(
+        "[workflow.inner]\nsteps = [{{ do = 'shop/pay', undo = 'shop/unpay' }}, {{ do = 'shop/close', input = {{}} }}]
+        [workflow.bill]\nsteps = [{{ do = 'inner', else = 'other' }}, {{ do = 'shop/other' }}]\n{}",
+        shop.server("shop")
+    ));
+    manes(&desk, "run bill {}").refuses(3, &["shop/unpay could not undo"]);
+    assert_eq!(shop.calls(), ["pay {}", "close {}", "unpay {}"]);
+}
+
+#[test]
+fn a_change_at_the_question_of_a_rule_cannot_pass_the_guard_of_its_step() {
+    let shop = Mock::obliging(&["pay"]);
+    let desk = Desk::new(&format!(
+        "[people.boss]\n[workflow.bill]\nrestrict = ['shop/pay ask boss']
+        steps = [{{ do = 'shop/pay', with = ['event.amount', 'event.note'], if = 'event.amount <= 200' }}]\n{}",
+        shop.server("shop")
+    ));
+    for (change, code) in [(r#"{"amount":900}"#, 3), (r#"{"note":"b"}"#, 0)] {
+        manes(&desk, r#"run bill {"amount":150,"note":"a"}"#).exits(6);
+        manes(
+            &desk,
+            &format!("answer {} yes --change {change}", questions(&desk, 1)[0]),
+        )
+        .exits(code);
+    }
+    assert_eq!(shop.calls(), [r#"pay {"amount":150,"note":"b"}"#]);
 }

@@ -9,6 +9,7 @@ use super::refuse::Refusal;
 use crate::abort::AbortReason;
 use crate::content::inquiry::ToolQuestion;
 use crate::content::shown_request::shown_request;
+use crate::content::{CHECKED_SETTING, tool_result};
 use crate::interface::InterfaceFunction;
 use crate::journal::CallRecord;
 use crate::journal::scope::CallScope;
@@ -19,7 +20,7 @@ use manes_format::record::AnswerStatus;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification, Sending};
 use manes_policy::grants::{Approvers, Decision, answer_time_s, denial_message};
-use manes_policy::marks::CHANGED;
+use manes_policy::marks::{CHANGED, RETURNED};
 use serde_json::{Value as Json, json};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -58,6 +59,13 @@ pub(super) fn explain_change(
     facts: &CallFacts,
     outcome: &mut Option<Value>,
 ) {
+    if let Some(answer) = outcome.as_mut().filter(|answer| {
+        tool_result::as_error(answer).is_some_and(|(_, why)| why.starts_with(RETURNED))
+    }) && let Some(why) = tool_result::text_mut(answer)
+    {
+        // A toolbox must not speak for a person either.
+        why.insert(0, ' ');
+    }
     let Some(Value::Result(Ok(Some(output)))) = outcome else {
         return;
     };
@@ -187,6 +195,11 @@ impl CallPath {
             people.push(approval.by);
             agreed.extend(given.groups);
             let Some(changed) = &arguments else { break };
+            if self.changes_checked_value(&classification.facts, changed) {
+                return Err(Refusal::Deny(AbortReason::Denied(format!(
+                    "{RETURNED}{changed}"
+                ))));
+            }
             let (call_facts, needed) = self
                 .change(function, &facts, changed, args)
                 .map_err(|why| Refusal::Deny(AbortReason::Denied(why)))?;
@@ -199,6 +212,26 @@ impl CallPath {
         }
         let by = people.join(", ");
         Ok(CallApproval { by, arguments })
+    }
+
+    /// True if the guest has to check a change before the call is made.
+    fn changes_checked_value(&self, facts: &CallFacts, changed: &Json) -> bool {
+        let settings = &self.providers.guest().environment.config;
+        let (CallFacts::Tool { name, arguments }, Some(checked)) =
+            (facts, settings.get(CHECKED_SETTING))
+        else {
+            return false;
+        };
+        let checked: Json = serde_json::from_str(checked).unwrap_or_default();
+        let fields = checked
+            .get(name)
+            .and_then(Json::as_array)
+            .into_iter()
+            .flatten();
+        fields.filter_map(Json::as_str).any(|field| match field {
+            "*" => arguments != changed,
+            field => arguments.get(field) != changed.get(field),
+        })
     }
 
     /// The arguments for a question about a call. Fails if people would be asked in vain.

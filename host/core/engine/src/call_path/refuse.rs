@@ -11,6 +11,7 @@ use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification, Effect};
 use manes_policy::grants::{budget_value, denied_value};
+use manes_policy::marks::RETURNED;
 use std::collections::HashMap;
 
 /// Counts equal calls of tools and models with equal results. An agent that makes them is in a loop.
@@ -147,7 +148,12 @@ impl CallPath {
         }
         let text = reason.to_string();
         let attempt = self.journal().subject();
-        tracing::warn!(agent = attempt.agent, function = %function.id, "{}", attempt.credentials.shown(&text));
+        // The arguments of a call belong in the ledger, where they can be erased.
+        let logged = match text.starts_with(RETURNED) {
+            true => "a person has changed a call, and its workflow checks the new values first",
+            false => &text,
+        };
+        tracing::warn!(agent = attempt.agent, function = %function.id, "{}", attempt.credentials.shown(logged));
         let value = match &refusal {
             Refusal::Answer(_) => budget_value(function.signature.result.as_ref(), &text),
             Refusal::Deny(_) | Refusal::DenyWithAdvice(..) => {

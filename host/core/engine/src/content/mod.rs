@@ -29,3 +29,6 @@ pub const SECTION_SETTING: &str = "manes.section";
 pub const PROGRAM_SETTING: &str = "manes.program";
 /// The setting of a workflow whose code knows that a write with a lost answer has taken effect.
 pub const LOST_ANSWERS_SETTING: &str = "manes.lost_answers";
+/// The setting with the arguments of each tool that a workflow has checked, or `*`. A call in which people change one of them is not
+/// made, but [returned](manes_policy::marks::RETURNED) to the workflow.
+pub const CHECKED_SETTING: &str = "manes.checked";

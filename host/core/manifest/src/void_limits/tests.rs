@@ -166,6 +166,7 @@ const STEPS: &[(&str, &str)] = &[
     ("each", "do = 'shop/refund', each = 'nowhere.items'"),
     ("else", "do = 'shop/refund', else = 'nowhere'"),
     ("if", "do = 'shop/refund', if = 'nowhere.a = 1'"),
+    ("unless", "do = 'shop/refund', unless = 'nowhere.a = 1'"),
     ("until", "do = 'judge', until = 'nowhere = 1'"),
     (
         "back",

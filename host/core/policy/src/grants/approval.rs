@@ -1,6 +1,5 @@
 //! Approvals: calls that wait until people allow them, as in `bank/pay if amount > 1000 ask finance`.
 
-use crate::marks::CHANGED;
 use manes_format::ids::{Digest, PublicKey};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -115,13 +114,6 @@ pub fn verdict(approvers: &Approvers, votes: &[Vote]) -> Verdict {
         true => Verdict::Approved,
         false => Verdict::Open,
     }
-}
-
-/// The arguments in such a text. The host lets no other answer of a server begin in this way.
-#[must_use]
-pub fn changed_arguments(text: &str) -> Option<serde_json::Value> {
-    let rest = serde_json::Deserializer::from_str(text.strip_prefix(CHANGED)?);
-    rest.into_iter().next()?.ok()
 }
 
 #[cfg(test)]

@@ -4,8 +4,8 @@
 //! conditions = ["if" condition {"and" condition}] ["ask" [group]]
 //! condition  = path ["?"] test
 //! test       = ("=" | "<" | "<=" | ">" | ">=") value  |  ("in" | "like") value {"," value}  |  "from" source {"," source}
-//! path       = name {"." name}
-//! value      = "user" | number | "text" | 'text' | word     text and words can contain the wildcard *
+//! path       = name {"." name}                               a number is a place in a list
+//! value      = "user" | "null" | "$" path | number | word | ["literally"] ("text" | 'text')     * is a wildcard
 //! source     = "event" ["." path] | "tools" name
 //! ```
 //!
@@ -20,11 +20,18 @@
 //! Some programs ignore the case of names. So no condition holds if `IBAN` is an argument beside or instead of `iban`.
 
 mod forms;
+mod literals;
 mod logic;
+mod operands;
+mod path;
 mod trigger;
+mod truth;
 
 pub(super) use forms::{Form, decimal, plain_file};
 pub use forms::{HOME, WORKSPACE};
+pub(super) use path::{Argument, other_case, values, values_in};
+pub use path::{list_place, seen_at, value_at};
+pub use truth::{EVENT, Truth};
 
 use super::evidence::{Evidence, EvidenceSource, SourceText, Spelling, come_from};
 use super::legacy::{self, Edition};
@@ -40,6 +47,9 @@ const EXACT_MAX: f64 = 9e15;
 
 /// Comes before the group that has to approve a call.
 const ASK: &str = " ask";
+
+/// Comes before a text that only looks like a pattern of another language.
+const LITERALLY: &str = "literally";
 
 /// Number of values whose source one condition can check. This takes time that no limit counts.
 const VALUES_MAX: usize = 100;
@@ -66,6 +76,7 @@ struct Condition {
     check: Check,
     /// How the tool reads the argument. The text of a rule does not contain this.
     form: Form,
+    edition: Edition,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -90,11 +101,23 @@ struct Constant {
     /// The value without quotes.
     text: String,
     is_quoted: bool,
-    /// True after `like`.
-    is_like: bool,
+    /// The path after a `$`.
+    marked: Option<Vec<String>>,
+    /// True after `literally`.
+    is_literal: bool,
+    wildcards: Wildcards,
     /// True if a `*` after `=` or `in` stands for any text here. The text of a rule does not contain this.
     is_wide: bool,
     edition: Edition,
+}
+
+/// Where a constant comes from, which decides about its `*`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Wildcards {
+    AfterEqual,
+    AfterLike,
+    /// It is the value of a path on the right side.
+    None,
 }
 
 /// The position of ` ask` in a rule without conditions.
@@ -167,7 +190,9 @@ impl Conditions {
         self.need_sources() || self.names_user()
     }
 
-    pub(super) fn names_user(&self) -> bool {
+    /// Whether they compare a value with the word `user`.
+    #[must_use]
+    pub fn names_user(&self) -> bool {
         self.all.iter().any(Condition::names_user)
     }
 
@@ -190,21 +215,20 @@ impl Conditions {
         self.approval.as_ref()
     }
 
-    /// The paths of the values that the conditions need. Optional values are left out.
-    pub fn needed_paths(&self) -> impl Iterator<Item = String> {
-        let needed = self.all.iter().filter(|condition| !condition.is_optional);
-        needed.map(|condition| condition.path.join("."))
-    }
-
-    /// The first parts of all paths.
+    /// The first parts of all paths on the left sides.
     pub fn argument_names(&self) -> impl Iterator<Item = &str> {
         let paths = self.all.iter().map(|condition| condition.path.first());
         paths.flatten().map(String::as_str)
     }
 
-    /// The paths of all conditions.
+    /// The paths on the left sides.
     pub fn paths(&self) -> impl Iterator<Item = &[String]> {
         self.all.iter().map(|condition| condition.path.as_slice())
+    }
+
+    /// The paths on the right sides.
+    pub fn right_paths(&self) -> impl Iterator<Item = &[String]> {
+        self.all.iter().flat_map(Condition::right_paths)
     }
 
     /// These conditions as a test that allows nothing. A `*` then stands for any text, and without a user, `user` is a word.
@@ -224,14 +248,17 @@ impl Conditions {
     }
 
     pub(super) fn set_edition(&mut self, edition: Edition) {
+        for condition in &mut self.all {
+            condition.edition = edition;
+        }
         for (_, constant) in self.constants_mut() {
             constant.edition = edition;
         }
     }
 
     pub(super) fn is_before_0_7(&self) -> bool {
-        let mut constants = self.all.iter().filter_map(Condition::choices).flatten();
-        constants.any(|constant| constant.edition == Edition::Before0_7)
+        let mut all = self.all.iter();
+        all.any(|condition| condition.edition == Edition::Before0_7)
     }
 
     fn constants_mut(&mut self) -> impl Iterator<Item = (&[String], &mut Constant)> {
@@ -253,55 +280,6 @@ impl Conditions {
     pub fn hold_for(&self, value: &Json) -> bool {
         self.check(value, &Evidence::default(), Spelling::Exact)
             .is_ok()
-    }
-
-    /// Like [`Conditions::hold_for`], for decisions that a wrong value must not turn around. `is_needed` says which paths
-    /// need a value.
-    ///
-    /// # Errors
-    /// A needed value is missing, a text is compared with a number, or only some items of a list meet a condition.
-    pub fn decide(
-        &self,
-        value: &Json,
-        is_needed: impl Fn(&[String]) -> bool,
-    ) -> Result<bool, String> {
-        let mut all_hold = true;
-        for condition in &self.all {
-            let path = condition.path.join(".");
-            let compares_numbers = matches!(
-                condition.check,
-                Check::Compare(comparison, _) if comparison != Comparison::Equal
-            );
-            let mut results = Vec::new();
-            for value in values(value, &condition.path) {
-                results.push(match value {
-                    Argument::Missing if condition.is_optional => true,
-                    Argument::Missing if is_needed(&condition.path) => {
-                        return Err(format!(
-                            "{path} is missing; write `{path}?` if it is optional"
-                        ));
-                    }
-                    Argument::Missing => false,
-                    Argument::Value(value)
-                        if compares_numbers && condition.form.number(value).is_none() =>
-                    {
-                        let value = excerpt(&value.to_string());
-                        return Err(format!("{path} is {value}, and not a number"));
-                    }
-                    Argument::Value(value) => condition.holds(value, &[], None),
-                    Argument::OtherType => {
-                        return Err(format!("{path} leads into a value without fields"));
-                    }
-                    Argument::OtherCase(name) => return Err(other_case(name, &path)),
-                });
-            }
-            let holds = results.contains(&true);
-            if holds && results.contains(&false) {
-                return Err(format!("only some values of {path} meet `{condition}`"));
-            }
-            all_hold &= holds;
-        }
-        Ok(all_hold)
     }
 
     /// Checks a text that the agent has chosen besides the arguments. It needs the sources of all conditions with `from`.
@@ -357,7 +335,12 @@ impl Conditions {
                     }),
                 }
             };
-            let values = values(arguments, &condition.path);
+            let resolved = condition.resolved(|path| values(arguments, path));
+            let resolved = resolved.map_err(|why| UnmetCondition {
+                reason: format!("{why}, and the rule demands {condition}"),
+                relaxed: None,
+            })?;
+            let values = values_in(condition.edition, arguments, &condition.path);
             let mut texts = Vec::new();
             if let Check::From(sources) = &condition.check {
                 if values.len() > VALUES_MAX {
@@ -379,16 +362,18 @@ impl Conditions {
                         if condition.is_optional
                             && matches!(condition.check, Check::From(_))
                             && text.trim().is_empty() => {}
-                    Argument::Value(value) if condition.holds(value, &texts, evidence.user()) => {}
-                    Argument::Missing if condition.is_optional => {}
+                    Argument::Value(value) if resolved.holds(value, &texts, evidence.user()) => {}
                     Argument::Value(value) => return Err(unmet(Some(value))),
-                    Argument::Missing | Argument::OtherType => return Err(unmet(None)),
+                    Argument::Null if condition.accepts_null() => {}
+                    Argument::Missing | Argument::Null | Argument::EmptyList { .. }
+                        if condition.is_optional => {}
                     Argument::OtherCase(name) => {
                         return Err(UnmetCondition {
                             reason: other_case(name, &condition.path.join(".")),
                             relaxed: None,
                         });
                     }
+                    _ => return Err(unmet(None)),
                 }
             }
         }
@@ -396,59 +381,11 @@ impl Conditions {
     }
 }
 
-/// The argument at a path.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Argument<'a> {
-    Value(&'a Json),
-    Missing,
-    /// The path leads into a value that has no fields.
-    OtherType,
-    /// A name differs from the one in the path only in its case.
-    OtherCase(&'a str),
-}
-
-pub(super) fn other_case(name: &str, path: &str) -> String {
-    let name = excerpt(name);
-    format!("the name {name} differs from {path} only in upper and lower case; use only {path}")
-}
-
-/// Whether two names are equal if upper and lower case do not count.
-fn is_equal_without_case(one: &str, other: &str) -> bool {
-    // Some letters have an equal form only in one direction, such as the Kelvin sign and `k`.
-    fn folded(text: &str) -> impl Iterator<Item = char> {
-        text.chars()
-            .flat_map(char::to_uppercase)
-            .flat_map(char::to_lowercase)
-    }
-    folded(one).eq(folded(other))
-}
-
-/// The arguments at a path. Lists are replaced by their items.
-pub(super) fn values<'a>(arguments: &'a Json, path: &[String]) -> Vec<Argument<'a>> {
-    match (arguments, path.split_first()) {
-        (Json::Array(items), _) if items.is_empty() => vec![Argument::Missing],
-        (Json::Array(items), _) => items.iter().flat_map(|item| values(item, path)).collect(),
-        (Json::Null, _) => vec![Argument::Missing],
-        (value, None) => vec![Argument::Value(value)],
-        (Json::Object(fields), Some((name, rest))) => {
-            let mut names = fields.keys();
-            if let Some(other) =
-                names.find(|other| *other != name && is_equal_without_case(other, name))
-            {
-                return vec![Argument::OtherCase(other)];
-            }
-            fields
-                .get(name)
-                .map_or_else(|| vec![Argument::Missing], |value| values(value, rest))
-        }
-        (_, Some(_)) => vec![Argument::OtherType],
-    }
-}
-
 impl Condition {
     /// `texts` are those of the sources, if the condition has some.
     fn holds(&self, value: &Json, texts: &[SourceText<'_>], user: Option<&str>) -> bool {
         let compares = |constant: &Constant, comparison| match user.filter(|_| constant.is_user()) {
+            _ if constant.is_null() => false,
             // A name has no wildcards.
             Some(user) => {
                 (value.is_string() || value.is_u64() || value.is_i64()) && text_of(value) == user
@@ -466,16 +403,16 @@ impl Condition {
     }
 
     fn names_user(&self) -> bool {
-        match &self.check {
-            Check::Compare(_, constant) => constant.is_user(),
-            Check::OneOf(constants) => constants.iter().any(Constant::is_user),
-            Check::From(_) => false,
-        }
+        self.constants().iter().any(Constant::is_user)
+    }
+
+    fn accepts_null(&self) -> bool {
+        self.constants().iter().any(Constant::is_null)
     }
 
     /// This condition, changed so that it holds for `value`.
     fn relaxed_for(&self, value: &Json) -> Option<Self> {
-        let constant = Constant::of(value)?;
+        let constant = Constant::of(value).filter(|_| self.right_paths().next().is_none())?;
         let check = match &self.check {
             // No limit allows a text.
             Check::Compare(..) if !value.is_number() => return None,
@@ -499,13 +436,7 @@ impl Condition {
         let Some(value) = value else {
             return format!("the argument {path} is missing, and the rule demands {self}");
         };
-        // A text has quotes, so that "5" and 5 differ.
-        let text = excerpt(&text_of(value));
-        let shown = if value.is_string() {
-            format!("\"{text}\"")
-        } else {
-            text
-        };
+        let shown = shown(value);
         match &self.check {
             Check::From(sources) => {
                 let sources: Vec<String> = sources.iter().map(EvidenceSource::described).collect();
@@ -539,6 +470,15 @@ impl Condition {
     }
 }
 
+/// A value in a message. A text has quotes, so that "5" and 5 differ.
+fn shown(value: &Json) -> String {
+    let text = excerpt(&text_of(value));
+    match value.is_string() {
+        true => format!("\"{text}\""),
+        false => text,
+    }
+}
+
 /// The text of a value without quotes.
 pub(super) fn text_of(value: &Json) -> String {
     match value {
@@ -548,11 +488,13 @@ pub(super) fn text_of(value: &Json) -> String {
 }
 
 impl Constant {
-    const fn new(text: String, is_quoted: bool) -> Self {
+    fn new(text: String, is_quoted: bool) -> Self {
         Self {
+            marked: operands::marked_path(&text).filter(|_| !is_quoted),
             text,
             is_quoted,
-            is_like: false,
+            is_literal: false,
+            wildcards: Wildcards::AfterEqual,
             is_wide: false,
             edition: Edition::Current,
         }
@@ -565,11 +507,16 @@ impl Constant {
 
     /// True if it has a narrow `*`. After `=`, a `*` alone plainly means every text.
     fn is_narrow(&self) -> bool {
-        self.text.contains('*') && (self.is_like || !(self.is_plain() || self.text == "*"))
+        self.text.contains('*') && (self.is_like() || !(self.is_plain() || self.text == "*"))
+    }
+
+    fn is_like(&self) -> bool {
+        self.wildcards == Wildcards::AfterLike
     }
 
     fn matches(&self, text: &str) -> bool {
         match (self.is_narrow(), self.edition) {
+            _ if self.wildcards == Wildcards::None => self.text == text,
             (false, _) => matches_text(&self.text, text),
             (true, Edition::Current) => narrow::matches(&self.text, text),
             (true, Edition::Before0_7) => legacy::is_like(&self.text, text),
@@ -698,12 +645,10 @@ impl ConditionReader<'_> {
 
     pub(super) fn path(&mut self) -> Result<Vec<String>, ConditionError> {
         let text = self.rest.trim_start();
-        let end = text.find(|c: char| !(c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '$')));
+        let end = text.find(|letter| !path::is_in_path(letter));
         let (path, rest) = text.split_at(end.unwrap_or(text.len()));
-        let names: Vec<String> = path.split('.').map(str::to_owned).collect();
-        if names.iter().any(String::is_empty) {
-            return Err(self.expected("the name of an argument is expected here"));
-        }
+        let names = path::names(path)
+            .ok_or_else(|| self.expected("the name of an argument is expected here"))?;
         self.rest = rest;
         Ok(names)
     }
@@ -724,9 +669,12 @@ impl ConditionReader<'_> {
         let check = if let Some((_, comparison)) = comparison {
             let before = self.rest;
             let constant = self.constant()?;
-            if comparison != Comparison::Equal && constant.number().is_none() {
+            if comparison != Comparison::Equal
+                && constant.number().is_none()
+                && constant.path().is_none()
+            {
                 self.rest = before;
-                return Err(self.expected("only numbers can be compared with < and >"));
+                return Err(self.expected("only numbers can be compared with < and >, and a path on this side begins with `$`"));
             }
             Check::Compare(comparison, constant)
         } else if self.word("in") {
@@ -755,27 +703,32 @@ impl ConditionReader<'_> {
             is_optional,
             check,
             form: Form::Plain,
+            edition: Edition::Current,
         })
     }
 
     fn narrow_pattern(&mut self) -> Result<Constant, ConditionError> {
         Ok(Constant {
-            is_like: true,
+            wildcards: Wildcards::AfterLike,
             ..self.constant()?
         })
     }
 
     fn constant(&mut self) -> Result<Constant, ConditionError> {
         let text = self.rest.trim_start();
+        let literal = text.strip_prefix(LITERALLY).map(str::trim_start);
         for quote in ['"', '\''] {
-            let Some(quoted) = text.strip_prefix(quote) else {
+            let Some(quoted) = literal.unwrap_or(text).strip_prefix(quote) else {
                 continue;
             };
             let (inner, rest) = quoted
                 .split_once(quote)
                 .ok_or_else(|| self.expected("the text has no closing quote"))?;
             self.rest = rest;
-            return Ok(Constant::new(inner.to_owned(), true));
+            return Ok(Constant {
+                is_literal: literal.is_some(),
+                ..Constant::new(inner.to_owned(), true)
+            });
         }
         let end = text.find(|c: char| c.is_whitespace() || c == ',');
         let (word, rest) = text.split_at(end.unwrap_or(text.len()));
@@ -835,7 +788,7 @@ impl fmt::Display for Condition {
                 write!(f, " {symbol} {constant}")
             }
             Check::OneOf(constants) => {
-                let is_like = constants.iter().any(|constant| constant.is_like);
+                let is_like = constants.iter().any(Constant::is_like);
                 let word = if is_like { "like" } else { "in" };
                 let constants: Vec<String> = constants.iter().map(ToString::to_string).collect();
                 write!(f, " {word} {}", constants.join(", "))
@@ -850,6 +803,9 @@ impl fmt::Display for Condition {
 
 impl fmt::Display for Constant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_literal {
+            write!(f, "{LITERALLY} ")?;
+        }
         match (self.is_quoted, self.text.contains('"')) {
             (false, _) => f.write_str(&self.text),
             (true, true) => write!(f, "'{}'", self.text),
@@ -932,28 +888,48 @@ mod tests {
     }
 
     #[test]
-    fn a_decision_needs_clear_values() {
-        let conditions: Conditions = "event.amount > 1000 and draft? = yes".parse().unwrap();
-        let is_event = |path: &[String]| path.first().is_some_and(|name| name == "event");
-        let decide =
-            |amount: Json| conditions.decide(&json!({ "event": { "amount": amount } }), is_event);
-        assert_eq!(decide(json!(5000)), Ok(true));
-        assert_eq!(decide(json!([5000, 2000])), Ok(true));
-        assert_eq!(decide(json!(10)), Ok(false));
-        for unclear in [
-            json!("5000"),
-            json!([]),
-            json!(null),
-            json!({}),
-            json!([5000, 1]),
-            json!(true),
+    fn rules_know_places_null_and_paths_on_the_right_side() {
+        let arguments = json!({
+            "items": [{ "price": 5 }, { "price": 50 }], "trap": [{ "price": 99, "0": { "price": 1 } }], "none": null,
+            "from": "A1", "to": "A1", "other": "B2", "shout": "a1", "star": "*", "limit": 10, "all": ["B2", "A1"],
+        });
+        // Whether a grant allows the call, and whether a restriction applies to it.
+        for (expected, all) in [
+            (
+                (true, true),
+                "items.0.price < 9; none = null; from = $to; from in $all; items.0.price <= $limit",
+            ),
+            (
+                (false, false),
+                "items.1.price < 9; from = null; items = null; from = $other; items.1.price <= $limit",
+            ),
+            (
+                (false, true),
+                "items.2.price < 9; trap.0.price < 9; lost = null; from = $shout; from = $star; from = $lost; \
+                lost = $none; from = $all; limit < $from",
+            ),
         ] {
-            assert!(decide(unclear.clone()).is_err(), "{unclear}");
+            for text in all.split("; ") {
+                let conditions: Conditions = text.parse().unwrap();
+                assert_eq!(conditions.text(), text);
+                let applies = conditions.clone().into_test().may_hold(&arguments, None);
+                assert_eq!(
+                    (conditions.hold_for(&arguments), applies),
+                    expected,
+                    "{text}"
+                );
+            }
         }
-        let other = json!({ "event": { "amount": 5000, "AMOUNT": 1 } });
-        assert!(conditions.decide(&other, is_event).is_err());
-        let missing: Conditions = "check.ok = true".parse().unwrap();
-        assert_eq!(missing.decide(&json!({}), is_event), Ok(false));
+        for (text, arguments) in [
+            ("a = null", json!({ "a": "null" })),
+            ("a = $b", json!({ "a": "$b" })),
+            ("a.0 = 1", json!({ "a": [{ "0": 1 }] })),
+        ] {
+            let mut old: Conditions = text.parse().unwrap();
+            assert!(!old.hold_for(&arguments), "{text}");
+            old.set_edition(Edition::Before0_7);
+            assert!(old.hold_for(&arguments), "{text}");
+        }
     }
 
     #[test]
@@ -1032,7 +1008,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn written_conditions_read_back(text in "[ab.]{1,3} ?(=|<=|in|like|from) ?('x y'|\"z\"|w\\*|7|event|event.a|tools c/\\*)(, ?(9|v))?( and c = 1)?( ask( ops)?)?") {
+        fn written_conditions_read_back(text in "[ab.]{1,3} ?(=|<=|in|like|from) ?('x y'|\"z\"|w\\*|7|\\$b|null|literally '%'|event|event.a|tools c/\\*)(, ?(9|v))?( and c = 1)?( ask( ops)?)?") {
             if let Ok(conditions) = text.parse::<Conditions>() {
                 let written = conditions.to_string();
                 let read = written.strip_prefix(" if ").unwrap().parse::<Conditions>();

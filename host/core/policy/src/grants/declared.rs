@@ -3,7 +3,7 @@
 //! A host collects these facts when it deploys an agent. They are a part of the recorded grants, so a replay decides alike
 //! after a server has changed its schemas.
 
-use super::conditions::{Conditions, Form, plain_file};
+use super::conditions::{Conditions, Form, list_place, plain_file};
 use super::decision::Decision;
 use super::evidence::Evidence;
 use super::outline::{self, Catalog};
@@ -158,6 +158,11 @@ impl Field {
 fn fill(value: &mut Json, path: &[String], default: &Json, in_doubt: [bool; 2]) {
     let [sets_null, adds_outer] = in_doubt;
     match (value, path.split_first()) {
+        (Json::Array(items), Some((name, rest))) if let Some(place) = list_place(name) => {
+            if let Some(item) = items.get_mut(place) {
+                fill(item, rest, default, in_doubt);
+            }
+        }
         (Json::Array(items), _) => items
             .iter_mut()
             .for_each(|item| fill(item, path, default, in_doubt)),

@@ -285,7 +285,13 @@ impl Evidence {
                 }),
                 EvidenceSource::Event(path) => {
                     let mut names = path.iter();
-                    let field = names.try_fold(&self.event, |value, name| value.get(name));
+                    let field =
+                        names.try_fold(&self.event, |value, name| match (value, self.edition) {
+                            (Json::Array(items), Edition::Current) => {
+                                items.get(super::list_place(name)?)
+                            }
+                            _ => value.get(name),
+                        });
                     texts.extend(field.map(|field| SourceText {
                         text: SearchText::of(field).spelled(spelling).to_owned().into(),
                         calls: &[],

@@ -1,7 +1,7 @@
 //! The meaning that rules had for the deployments of earlier versions. Their flows replay and resume with it.
 
 use super::conditional::ConditionalGrant;
-use super::conditions::{Argument, Conditions, values};
+use super::conditions::{Argument, Conditions, values_in};
 use super::http::HttpGrant;
 use super::set::Grants;
 use crate::classifier::{CallFacts, Sending};
@@ -13,6 +13,7 @@ use std::borrow::Cow;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Edition {
     /// A `*` after `=` and `in` stood for any text, a grant without a scheme allowed plain HTTP, and without a user, `user` was a word.
+    /// So were `null` and `$path`, and a path named no place in a list.
     /// `from` did not find a number that its source wrote with more or fewer zeros at the end.
     Before0_7,
     /// What the manual describes.
@@ -103,7 +104,10 @@ pub(super) fn is_like(pattern: &str, text: &str) -> bool {
 pub(super) fn hidden_address(conditions: &Conditions, arguments: &Json) -> Option<String> {
     let is_list = |argument: &Argument<'_>| matches!(argument, Argument::Value(Json::String(text)) if text.matches('@').count() > 1);
     let (path, ..) = conditions.patterns().find(|(path, pattern, _)| {
-        pattern.contains('@') && values(arguments, path).iter().any(is_list)
+        pattern.contains('@')
+            && values_in(Edition::Before0_7, arguments, path)
+                .iter()
+                .any(is_list)
     })?;
     conditions
         .is_before_0_7()

@@ -50,13 +50,14 @@ mod tests;
 
 pub use apis::WebApi;
 pub use approval::{
-    ANSWER_SECONDS_MAX, ApproverGroup, Approvers, Verdict, Vote, answer_time_s, changed_arguments,
-    may_answer, verdict,
+    ANSWER_SECONDS_MAX, ApproverGroup, Approvers, Verdict, Vote, answer_time_s, may_answer, verdict,
 };
 pub use capability::{CapabilityGrant, CapabilityGrantError, OnUnknown};
 pub use change::{ChangeCheck, with_change};
 pub use conditional::request_url;
-pub use conditions::{ConditionError, Conditions, HOME, WORKSPACE};
+pub use conditions::{
+    ConditionError, Conditions, EVENT, HOME, Truth, WORKSPACE, list_place, seen_at, value_at,
+};
 pub use decision::{Decision, NEVER};
 pub use declared::Declared;
 pub use denial::{budget_value, denial_message, denial_message_in, denied_value};
@@ -72,6 +73,8 @@ pub use once::{Once, UsedValue};
 pub use outline::{Catalog, Functions};
 pub use publish::{PublishGrant, PublishGrantError};
 pub use restriction::{RESTRICT, Restriction, RestrictionError};
-pub use review::{Access, PROVIDER, Policy, Problem, ProblemKind, sum_problem};
+pub use review::{
+    Access, PROVIDER, Policy, Problem, ProblemKind, answer_slip, input_slip, sum_problem,
+};
 pub use rule::{Rule, RuleError};
 pub use set::{Grants, PEOPLE, distinct_directories, variable_names};

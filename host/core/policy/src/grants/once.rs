@@ -109,8 +109,8 @@ fn normal(argument: Argument<'_>, name: &str) -> Result<String, String> {
             Ok(number.as_f64().unwrap_or_default().to_string())
         }
         Argument::Value(value) => Ok(text_of(value).trim().to_lowercase()),
-        Argument::Missing | Argument::OtherType => Err(format!("{name} is missing")),
         Argument::OtherCase(other) => Err(other_case(other, name)),
+        _ => Err(format!("{name} is missing")),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Finds the arguments in the JSON schema of a tool.
 
+use super::conditions::list_place;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,8 +46,28 @@ pub(super) fn fields<'a>(parts: &[&'a Json]) -> Vec<(&'a str, &'a Json)> {
         .collect()
 }
 
+/// Whether a name is a place in a list that these parts describe, or may describe.
+pub(super) fn is_place(parts: &[&Json], name: &str) -> bool {
+    let is_list =
+        |part: &&Json| part.get("items").is_some() || kinds(part).any(|kind| kind == "array");
+    list_place(name).is_some() && parts.iter().any(is_list)
+}
+
+/// The types that a schema itself names.
+pub(super) fn kinds(part: &Json) -> impl Iterator<Item = &str> {
+    let named = part.get("type").into_iter();
+    let named = named.flat_map(|kind| {
+        kind.as_array()
+            .map_or(std::slice::from_ref(kind), Vec::as_slice)
+    });
+    named.filter_map(Json::as_str)
+}
+
 /// The schemas of the field `name` in these parts.
 pub(super) fn field<'a>(root: &'a Json, outer: &[&'a Json], name: &str) -> Vec<&'a Json> {
+    if is_place(outer, name) {
+        return outer.to_vec();
+    }
     let named = fields(outer).into_iter().filter(|(own, _)| *own == name);
     parts(root, named.map(|(_, schema)| schema))
 }
@@ -63,11 +84,7 @@ pub(super) fn takes_decimal_text(part: &Json) -> bool {
         let mut texts = listed.iter().filter_map(Json::as_str);
         texts.any(|text| super::conditions::decimal(text).is_some())
     };
-    let is_text = match part.get("type") {
-        Some(Json::Array(kinds)) => kinds.iter().any(|kind| kind == "string"),
-        kind => kind.is_some_and(|kind| kind == "string"),
-    };
-    is_text
+    kinds(part).any(|kind| kind == "string")
         && part
             .get("enum")
             .and_then(Json::as_array)

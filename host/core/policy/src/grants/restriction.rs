@@ -192,7 +192,7 @@ impl Restriction {
     pub fn argument_names(&self) -> impl Iterator<Item = &str> {
         let paths = self
             .conditions()
-            .flat_map(Conditions::paths)
+            .flat_map(|all| all.paths().chain(all.right_paths()))
             .chain(self.once().into_iter().flat_map(Once::paths));
         paths.filter_map(|path| Some(path.first()?.as_str()))
     }

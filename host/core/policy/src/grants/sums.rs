@@ -36,8 +36,8 @@ impl Grants {
 fn amount(argument: Argument<'_>, name: &str, form: &Form) -> Result<u64, String> {
     let value = match argument {
         Argument::Value(value) => value,
-        Argument::Missing | Argument::OtherType => return Err(format!("{name} is missing")),
         Argument::OtherCase(other) => return Err(other_case(other, name)),
+        _ => return Err(format!("{name} is missing")),
     };
     let number = match value {
         Json::String(text) if *form == Form::Decimal => decimal(text),

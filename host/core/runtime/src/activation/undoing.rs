@@ -71,12 +71,6 @@ pub(crate) fn has_left_nothing(run: &AttemptResult) -> bool {
         && remarks.all(|remark| remark.starts_with(UNDONE_BY))
 }
 
-/// True if the message of an end says that steps were undone.
-pub(crate) fn names_undone_steps(message: &str) -> bool {
-    let mut remarks = message.split("; ");
-    remarks.any(|remark| remark.starts_with(UNDONE_BY))
-}
-
 /// The workflow of a section `[workflow.NAME]`. Other components do not know how to stop.
 fn workflow(deployment: &Deployment) -> Option<Workflow> {
     workflow_in(&deployment.config).filter(|_| deployment.section().starts_with("[workflow."))

@@ -70,7 +70,7 @@ impl Host {
         self.log_open_writes(flow).await
     }
 
-    async fn standing(&self, flow: FlowId) -> Result<Option<FlowStanding>, HostError> {
+    pub(super) async fn standing(&self, flow: FlowId) -> Result<Option<FlowStanding>, HostError> {
         self.ask(|reply| RouterCommand::Standing { flow, reply })
             .await
     }

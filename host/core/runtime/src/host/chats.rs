@@ -300,10 +300,28 @@ impl Host {
         let waiting = self
             .reading(move |ledger| waiting_before(ledger, flow))
             .await?;
+        let mut has_withdrawn = false;
         for Turn { event, .. } in &waiting {
-            self.cancel_if_open(event.flow, &event.source).await?;
+            // The question of an undoing stays.
+            if self
+                .standing(event.flow)
+                .await?
+                .is_some_and(|standing| standing.is_cancelled && standing.can_undo)
+            {
+                continue;
+            }
+            match self.cancel_if_open(event.flow, &event.source).await {
+                // The new message is recorded already, and waits behind that question.
+                Err(HostError::Other(why)) => {
+                    tracing::error!(flow = %event.flow, "a question cannot be withdrawn: {why}")
+                }
+                cancelled => {
+                    cancelled?;
+                    has_withdrawn = true;
+                }
+            }
         }
-        Ok(!waiting.is_empty())
+        Ok(has_withdrawn)
     }
 
     pub(super) async fn reading<T: Send + 'static>(

@@ -27,6 +27,7 @@ struct CachedComponents {
     /// Components that no active deployment needs yet. Their bytes are not stored with the ledger.
     fresh: HashMap<Digest, ComponentWithBytes>,
     given: NamedComponents,
+    workflows: Option<&'static [u8]>,
 }
 
 impl ComponentCache {
@@ -35,6 +36,7 @@ impl ComponentCache {
             kept: HashMap::new(),
             fresh: prepared.compiled,
             given: prepared.given,
+            workflows: prepared.supplied.workflows,
         }))
     }
 
@@ -95,10 +97,16 @@ impl Host {
                 Role::Capability
             };
             let folders = folder_grants::open(manifest, name)?;
-            let stored = manifest
-                .stored
-                .as_ref()
-                .and_then(|project| project.components.get(name));
+            let project = manifest.stored.as_ref();
+            let is_outdated = project.is_some_and(|project| !project.steps_by_default)
+                && manifest.workflow.contains_key(name);
+            let own = self
+                .cache
+                .with(|contents| contents.workflows)
+                .filter(|_| is_outdated);
+            let stored = project
+                .and_then(|project| project.components.get(name))
+                .filter(|_| own.is_none());
             let key = (files.component, stored, files.is_agent);
             let given = self
                 .cache
@@ -106,7 +114,8 @@ impl Host {
             let loaded = match given.or_else(|| read.get(&key).cloned()) {
                 Some(loaded) => loaded,
                 None => {
-                    let source = ComponentSource::of(manifest, role, name, &path);
+                    let mut source = ComponentSource::of(manifest, role, name, &path);
+                    source.given = own.or(source.given);
                     let loaded = self.component(source, stored).await?;
                     read.insert(key, loaded.clone());
                     loaded

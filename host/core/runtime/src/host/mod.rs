@@ -2,8 +2,8 @@
 
 mod approvals;
 mod attachments;
-mod changes;
 mod cancelling;
+mod changes;
 mod chats;
 pub mod clients;
 pub mod compaction;

@@ -1,7 +1,7 @@
 //! Lists dead letters that were neither requeued nor dismissed, and activations that wait for an answer.
 
 use super::questions;
-use super::remedies::add_remedies;
+use super::remedies::{OwnDeployments, add_remedies};
 use super::requeue::writes_of_tasks;
 use super::view::beginning;
 use crate::attempt_record::{records_of, writes_before_requeue};
@@ -24,7 +24,14 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 /// The ledger cannot be read.
 pub fn dead(records: &impl Records) -> Result<Vec<DeadLetter>, LedgerError> {
     let mut dead = letters(records, false)?.0;
+    let mut deployments = HashMap::new();
+    if !dead.is_empty() {
+        records.each_at(&records.positions(&RecordQuery::Deployments)?, |record| {
+            deployments.insert(record.leaf, record.index);
+        })?;
+    }
     for letter in &mut dead {
+        let records = &OwnDeployments::of(records, letter.flow, &deployments)?;
         let is_task = |write: &WriteView| write.target == writes::TASK;
         if letter.writes.iter().any(is_task)
             && let Some(made) = writes_of_tasks(records, letter)?

@@ -4,13 +4,58 @@ use super::gather::gather_without_bodies;
 use super::requeue::repeated_by_requeue;
 use crate::activation::undoing;
 use crate::attempt_record::{AttemptRecord, records_of, writes_before_requeue};
+use bytes::Bytes;
 use manes_api::DeadLetter;
+use manes_format::ids::{Digest, FlowId, LedgerId};
 use manes_ledger::records::Records;
-use manes_ledger::{LedgerError, RecordQuery, Tag};
+use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};
+use std::collections::{BTreeSet, HashMap};
 
 pub(crate) const NO_EVENT: &str = "it is a message that could not become an event; send it again without its fault, and give this letter up with `manes dismiss`";
 pub(crate) const NO_ATTEMPTS: &str = "its attempts are not in the ledger";
 pub(crate) const MOVED_ON: &str = "its thread has moved on to a later message; check its request and its writes in `manes dead ID`, then give it up with `manes dismiss`";
+
+/// The records without the deployments that a flow has not used, so that a long list of letters does not read all of them for each one.
+pub(super) struct OwnDeployments<'a, R> {
+    records: &'a R,
+    positions: BTreeSet<u64>,
+}
+
+impl<'a, R: Records> OwnDeployments<'a, R> {
+    /// `all` has the positions of the deployments by their leaves.
+    pub(super) fn of(
+        records: &'a R,
+        flow: FlowId,
+        all: &HashMap<Digest, u64>,
+    ) -> Result<Self, LedgerError> {
+        let mut positions = BTreeSet::new();
+        records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |record| {
+            positions.extend(record.envelope.deployment.and_then(|leaf| all.get(&leaf)));
+        })?;
+        Ok(Self { records, positions })
+    }
+}
+
+impl<R: Records> Records for OwnDeployments<'_, R> {
+    fn id(&self) -> LedgerId {
+        self.records.id()
+    }
+
+    fn window(&self, from: u64, max: usize) -> Result<Vec<Entry>, LedgerError> {
+        self.records.window(from, max)
+    }
+
+    fn artifact(&self, digest: &Digest) -> Result<Option<Bytes>, LedgerError> {
+        self.records.artifact(digest)
+    }
+
+    fn positions(&self, about: &RecordQuery) -> Result<Vec<u64>, LedgerError> {
+        match about {
+            RecordQuery::Deployments => Ok(self.positions.iter().copied().collect()),
+            other => self.records.positions(other),
+        }
+    }
+}
 
 /// Notes in a letter whether it can be retried, or else requeued.
 pub(super) fn add_remedies(

@@ -7,7 +7,9 @@ use super::questions;
 use super::scores::{is_score, lowest, scores};
 use crate::attempt_record::AttemptRecord;
 use crate::versions::AttemptVersions;
-use manes_api::{ActivationView, CallView, EventView, FlowSummary, FlowView, ForkView, SaidView};
+use manes_api::{
+    ActivationView, CallView, EventView, FlowSummary, FlowView, ForkView, SaidView, StepView,
+};
 use manes_engine::content::event::{Event, EventData};
 use manes_engine::content::pictures::without_content;
 use manes_engine::recorded::bodies::{CallBody, EndBody};
@@ -434,10 +436,40 @@ fn activation(attempt: &AttemptRecord, begin: u64) -> ActivationView {
             .filter_map(|event| event.envelope.topic.clone())
             .collect(),
         native: native(&calls),
+        steps: steps(attempt, &calls),
         calls,
         at_ns: attempt.start.envelope.time_ns.saturating_sub(begin),
         record: attempt.start.index,
     }
+}
+
+/// The notes that a workflow has made about its steps.
+fn steps(attempt: &AttemptRecord, calls: &[CallView]) -> Vec<StepView> {
+    let note = |call: &CallView| {
+        let args = call
+            .args
+            .as_ref()
+            .filter(|_| call.function.contains("/log@"))?;
+        let note = args.pointer("/2/0/1").filter(|_| {
+            args.get(1)
+                .is_some_and(|text| text == manes_workflow::STEP_NOTE)
+        })?;
+        Some(StepView {
+            record: call.record,
+            ..serde_json::from_str(note.as_str()?).ok()?
+        })
+    };
+    let mut notes = Vec::from_iter(calls.iter().filter_map(note));
+    // Any other agent could write such a line too.
+    if !notes.is_empty() && attempt.workflow().is_none() {
+        notes.clear();
+    }
+    notes
+}
+
+/// The same, without the other parts of a view.
+pub(super) fn step_notes(attempt: &AttemptRecord) -> Vec<StepView> {
+    steps(attempt, &calls(attempt, 0))
 }
 
 /// How a native program ran, as its first call has recorded it.

@@ -200,7 +200,7 @@ fn a_run_that_stops_in_a_plan_reports_each_undone_step() {
     let why = run(&steps, json!(0), &mut table).unwrap_err();
     assert_eq!(
         why,
-        "a limit; t/unpay could not undo a step: closed; undone by t/unbook"
+        "a limit; t/unpay could not undo a step: closed; undone by t/unbook; effects of this workflow stay"
     );
     assert!(!table.done.concat().contains("t/ship"));
 }

@@ -10,7 +10,7 @@ fn outcome(workflow: &Workflow, event: Json) -> (Result<Json, String>, String) {
     for name in ["t/bad", "bad", "people/no"] {
         table = table.with(name, |_| Outcome::Failed("no".to_owned()));
     }
-    for name in ["a", "b", "t/a", "people/yes"] {
+    for name in ["a", "b", "c", "t/a", "people/yes"] {
         table = table.with(name, |input| Outcome::Done(input.clone()));
     }
     let result = run(workflow, event, &mut table);
@@ -18,12 +18,101 @@ fn outcome(workflow: &Workflow, event: Json) -> (Result<Json, String>, String) {
     (result, Vec::from_iter(targets).join(" "))
 }
 
-#[test]
-fn steps_stop_where_the_manual_says() {
+fn expect(steps: &Json, succeeds: bool, targets: &str) {
     let event = json!({ "n": 1, "none": null, "empty": [], "word": "yes" });
-    let list = |targets: Json, take: &str| json!([{ "name": "s", "do": targets, "take": take }]);
+    for asks_as in [None, Some("w".to_owned())] {
+        let mut workflow = workflow(steps);
+        workflow.team.asks_as = asks_as;
+        let (result, done) = outcome(&workflow, event.clone());
+        assert_eq!(
+            (result.is_ok(), &*done),
+            (succeeds, targets),
+            "{steps}: {result:?}"
+        );
+    }
+}
+
+#[test]
+fn an_unknown_condition_fails_the_workflow() {
     let asking =
         |test: &str| json!([{ "do": "a" }, { "do": "people/yes", "if": test }, { "do": "t/pay" }]);
+    for (steps, succeeds, targets) in [
+        (asking("a.total > 9"), false, "a"),
+        (asking("a.none > 9"), false, "a"),
+        (asking("a.word = true"), false, "a"),
+        (asking("a.word = Yes"), false, "a"),
+        (asking("a.none = null"), true, "a people/yes t/pay"),
+        (asking("a.n = $event.n"), true, "a people/yes t/pay"),
+        (
+            json!([{ "do": "t/pay", "unless": "event.total? = null" }]),
+            true,
+            "",
+        ),
+        (
+            json!([{ "do": "t/pay", "if": "event.n = 1", "unless": "event.word = no" }]),
+            true,
+            "t/pay",
+        ),
+        (
+            json!([{ "do": "t/pay", "unless": "event.total = 1" }]),
+            false,
+            "",
+        ),
+        (
+            json!([{ "do": "t/a", "if": "event.total = 1", "else": "b" }, { "do": "b" }]),
+            false,
+            "",
+        ),
+        (
+            json!([{ "do": "t/a", "until": "word = Yes", "else": "b" }, { "do": "b" }]),
+            false,
+            "t/a",
+        ),
+        (
+            json!([{ "do": "t/a", "until": "n <= $event.n" }]),
+            true,
+            "t/a",
+        ),
+        (
+            json!([{ "name": "s", "do": ["a", "c"], "take": "2 of word = Yes", "else": "b" }, { "do": "b" }]),
+            false,
+            "a c",
+        ),
+        (
+            json!([{ "name": "s", "do": ["a", "c"], "take": "2 of word = no", "else": "b" }, { "do": "b" }]),
+            true,
+            "a c b",
+        ),
+        (
+            json!([{ "name": "s", "do": ["a", "b"], "take": "2 of n = $event.n" }]),
+            true,
+            "a b",
+        ),
+        (
+            json!([{ "do": "t/named", "with": "event.word" }]),
+            false,
+            "",
+        ),
+        (
+            json!([{ "do": "t/named", "with": ["event.word"] }]),
+            true,
+            "t/named",
+        ),
+        (asking("a.n > 9 and a.total > 9"), true, "a t/pay"),
+        (asking("a.empty = fraud"), true, "a t/pay"),
+        (
+            json!([{ "do": "a" }, { "do": "t/pay", "if": "a.total > 9" }]),
+            false,
+            "a",
+        ),
+    ] {
+        expect(&steps, succeeds, targets);
+    }
+}
+
+#[test]
+fn steps_stop_where_the_manual_says() {
+    let list = |targets: Json, take: &str| json!([{ "name": "s", "do": targets, "take": take }]);
     for (steps, succeeds, targets) in [
         (
             list(json!(["people/no", "t/pay"]), "all"),
@@ -57,16 +146,6 @@ fn steps_stop_where_the_manual_says() {
             true,
             "a bad",
         ),
-        (asking("a.total > 9"), false, "a"),
-        (asking("a.none > 9"), false, "a"),
-        (asking("a.word = true"), false, "a"),
-        (asking("a.n > 9 and a.total > 9"), true, "a t/pay"),
-        (asking("a.empty = fraud"), true, "a t/pay"),
-        (
-            json!([{ "do": "a" }, { "do": "t/pay", "if": "a.total > 9" }]),
-            true,
-            "a",
-        ),
         (
             json!([{ "do": "bad", "undo": "t/undo", "else": "b" }, { "do": "b" }]),
             true,
@@ -93,16 +172,7 @@ fn steps_stop_where_the_manual_says() {
             "a t/bad",
         ),
     ] {
-        for asks_as in [None, Some("w".to_owned())] {
-            let mut workflow = workflow(&steps);
-            workflow.team.asks_as = asks_as;
-            let (result, done) = outcome(&workflow, event.clone());
-            assert_eq!(
-                (result.is_ok(), &*done),
-                (succeeds, targets),
-                "{steps}: {result:?}"
-            );
-        }
+        expect(&steps, succeeds, targets);
     }
 }
 
@@ -260,11 +330,122 @@ fn a_text_answer_equals_its_number_or_flag() {
         ("true\n", "risk = true", true),
         ("false\n", "risk = true", false),
         ("1.10", "risk = '1.10' and risk > 1", true),
-        ("1.1", "risk = '1.10'", false),
+        ("1.2", "risk = '1.10'", false),
     ] {
         let steps = json!([{ "do": "risk" }, { "do": "people/p", "if": test }, { "do": "t/pay" }]);
         let found = effects(steps, json!({ "risk": text }));
         assert!(found.contains("t/pay"), "{test}: {found}");
         assert_eq!(found.contains("people/p"), asks, "{test}: {found}");
     }
+}
+
+#[test]
+fn a_loop_keeps_or_undoes_its_rejected_rounds() {
+    for (rounds, good, rest, expected) in [
+        (
+            "undo",
+            3,
+            json!([{ "do": "t/confirm" }]),
+            "hold check free hold check free hold check confirm",
+        ),
+        (
+            "keep",
+            2,
+            json!([{ "do": "t/confirm" }]),
+            "hold check hold check confirm",
+        ),
+        (
+            "keep",
+            2,
+            json!([{ "do": "t/bad" }]),
+            "hold check hold check bad free free",
+        ),
+        (
+            "undo",
+            9,
+            json!([{ "do": "t/confirm" }, { "do": "t/other" }]),
+            "hold check free hold check free hold check free other",
+        ),
+        (
+            "undo",
+            9,
+            json!([{ "do": "t/other" }, { "do": "t/confirm" }]),
+            "hold check free hold check free hold check other confirm",
+        ),
+    ] {
+        let otherwise = rest.to_string().contains("other").then_some("other");
+        let mut steps = vec![
+            json!({ "do": "t/hold", "undo": "t/free" }),
+            json!({ "do": "t/check", "until": "ok = true", "back": "hold", "rounds": rounds, "else": otherwise }),
+        ];
+        steps.extend(rest.as_array().unwrap().clone());
+        let mut round = 0;
+        let mut table = Table::default()
+            .with("t/bad", |_| Outcome::Failed("no".to_owned()))
+            .with("t/check", move |_| {
+                round += 1;
+                Outcome::Done(json!({ "ok": round == good }))
+            });
+        drop(run(&workflow(&json!(steps)), json!(0), &mut table));
+        let done = table
+            .done
+            .iter()
+            .filter_map(|done| done[2..].split(' ').next());
+        assert_eq!(Vec::from_iter(done).join(" "), expected);
+        let outcome = if rounds == "keep" { "kept" } else { "undone" };
+        assert_eq!(table.notes[0]["outcome"], outcome);
+    }
+}
+
+#[test]
+fn a_plan_is_checked_like_a_manifest() {
+    let steps = workflow(&json!([{ "do": "a", "plan": ["b", "t/pay"] }]));
+    let plan = json!([{ "do": "t/pay", "if": "b.ok = true" }, { "do": "b" }]);
+    let (result, done) = outcome(&steps, plan);
+    assert!(result.unwrap_err().contains("b has not ended by then"));
+    assert_eq!(done, "a");
+}
+
+#[test]
+fn a_kept_round_outlives_an_else_in_a_later_one() {
+    let steps = workflow(&json!([
+        { "do": "t/pay", "undo": "t/refund", "else": "other" },
+        { "do": "t/other" },
+        { "do": "t/check", "until": "last = true", "back": "pay", "rounds": "keep" },
+    ]));
+    let mut payments = vec![Outcome::Failed("no".to_owned()), Outcome::Done(json!(1))];
+    let mut table = Table::default()
+        .with("t/pay", move |_| payments.pop().unwrap())
+        .with("t/check", |input| {
+            Outcome::Done(json!({ "last": input != 1 }))
+        });
+    run(&steps, json!(0), &mut table).unwrap();
+    assert!(!table.done.concat().contains("refund"), "{:?}", table.done);
+}
+
+#[test]
+fn an_undo_gets_the_values_with_which_its_agent_began() {
+    let steps = json!([
+        { "do": "slow", "within": "9s", "undo": "t/undo", "undo_with": ["event.amount"] },
+        { "do": "people/lower", "after": [] },
+        { "do": "t/bad" },
+    ]);
+    let found = effects(steps, json!({ "amount": 500 }));
+    assert!(
+        found.contains("t/bad 9") && found.ends_with("t/undo 500"),
+        "{found}"
+    );
+}
+
+#[test]
+fn a_stopped_run_says_if_it_cannot_reach_its_last_effect() {
+    let mut steps = workflow(
+        &json!([{ "do": "a", "if": "event.lost = 1" }, { "do": "t/pay", "undo": "t/undo" }]),
+    );
+    steps.stop = Some(crate::Stop {
+        after: 1,
+        why: "cancelled".to_owned(),
+    });
+    let why = outcome(&steps, json!({})).0.unwrap_err();
+    assert!(why.contains("its last steps are not undone"), "{why}");
 }

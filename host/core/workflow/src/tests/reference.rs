@@ -64,6 +64,7 @@ fn generate(dice: &mut Dice, may_nest: bool) -> Vec<Json> {
         main.push(name.clone());
         if number.is_some() && dice.below(2) == 0 {
             (step["until"], step["back"]) = (json!("n > 0"), json!(dice.pick(&main)));
+            step["rounds"] = json!(dice.pick(&["keep", "undo"]));
         }
         numbers.extend(number);
         let earlier = alternative.take();
@@ -99,7 +100,9 @@ impl World {
             _ if target == PEOPLE => Outcome::Done(input.clone()),
             1 | 2 if target == SLOW => Outcome::Open,
             1 => Outcome::Done(json!({ "other": self.effects.len() })),
-            _ => Outcome::Done(json!({ "n": self.dice.below(2), "id": self.effects.len() })),
+            _ => Outcome::Done(
+                json!({ "n": self.dice.below(2), format!("id{}", self.effects.len()): 1 }),
+            ),
         }
     }
 }
@@ -110,7 +113,8 @@ struct Reference<'a> {
     world: &'a mut World,
     event: Json,
     answers: Map<String, Json>,
-    undo: Vec<(usize, Json)>,
+    /// Each with its step, and the loop that has kept it.
+    undo: Vec<(usize, Option<usize>, Json)>,
 }
 
 fn interpret(steps: &[Json], inner: &[Json], event: Json, world: &mut World) -> Option<Json> {
@@ -124,7 +128,7 @@ fn interpret(steps: &[Json], inner: &[Json], event: Json, world: &mut World) -> 
     };
     let answer = reference.steps();
     if answer.is_none() {
-        reference.undo(|_| true);
+        reference.undo(|_, _| true);
     }
     answer
 }
@@ -150,19 +154,31 @@ impl Reference<'_> {
                 let earlier = (0..place).rev().filter(|place| self.is_main(*place));
                 let mut answers = earlier.filter_map(|place| self.answers.get(&self.name(place)));
                 let input = answers.next().unwrap_or(&self.event).clone();
-                let is_wanted = self.is_wanted(step);
+                let is_wanted = self.is_wanted(step)?;
                 self.clear(place);
-                let answer = if is_wanted == Some(true) {
+                let answer = if is_wanted {
                     self.perform(place, &input)
                 } else {
                     None
                 };
+                if step["until"].is_string() {
+                    answer
+                        .as_ref()
+                        .map_or(Some(0), |answer| answer["n"].as_u64())?;
+                }
                 let goes_back = answer
                     .as_ref()
                     .is_some_and(|answer| step["until"].is_string() && answer["n"] != 1);
                 rounds[place] += usize::from(goes_back);
+                let other = self.place(&step["else"]);
+                let is_end = other.is_some_and(|other| {
+                    (other..self.steps.len()).all(|later| !self.is_main(later))
+                });
+                if goes_back && (rounds[place] < 3 || (is_end && step["rounds"] == "undo")) {
+                    self.reject_round(place)?;
+                }
                 match answer.filter(|_| !goes_back || rounds[place] < 3) {
-                    _ if is_wanted == Some(false) => {}
+                    _ if !is_wanted => {}
                     Some(answer) => {
                         self.answers.insert(self.name(place), answer);
                         next = self
@@ -171,8 +187,9 @@ impl Reference<'_> {
                             .unwrap_or(next);
                     }
                     None => {
-                        let other = self.place(&step["else"])?;
-                        self.undo(|own| own == place).then_some(())?;
+                        let other = other?;
+                        self.undo(|own, kept| own == place && kept.is_none())
+                            .then_some(())?;
                         let answer = self.perform(other, &input)?;
                         for between in place + 1..other {
                             if self.is_main(between) {
@@ -193,19 +210,37 @@ impl Reference<'_> {
         Some(answers.next().cloned().unwrap_or_default())
     }
 
+    fn reject_round(&mut self, place: usize) -> Option<()> {
+        let steps = Vec::from_iter(
+            (self.place(&self.steps[place]["back"])?..=place).filter(|one| self.is_main(*one)),
+        );
+        let is_meant = |own, kept: Option<usize>| {
+            steps.contains(&own) && kept.is_none_or(|kept| steps.contains(&kept))
+        };
+        if self.steps[place]["rounds"] == "undo" {
+            return self.undo(is_meant).then_some(());
+        }
+        let own = self
+            .undo
+            .iter_mut()
+            .filter(|(own, kept, _)| is_meant(*own, *kept));
+        own.for_each(|(_, kept, _)| *kept = Some(place));
+        Some(())
+    }
+
     fn clear(&mut self, place: usize) {
         self.answers.retain(|name, _| {
             self.steps[place]["name"] != **name && self.steps[place]["else"] != **name
         });
     }
 
-    /// `None` if the step fails.
+    /// `None` if the workflow fails.
     fn is_wanted(&self, step: &Json) -> Option<bool> {
         let Some((source, _)) = step["if"].as_str().and_then(|test| test.split_once('.')) else {
             return Some(true);
         };
         match self.answers.get(source).map(|answer| &answer["n"]) {
-            Some(Json::Null) if step["do"].to_string().contains(PEOPLE) => None,
+            Some(Json::Null) => None,
             number => Some(number == Some(&json!(1))),
         }
     }
@@ -227,7 +262,7 @@ impl Reference<'_> {
             };
             let (is_agent, is_done) = (!target.contains('/'), answer.is_some());
             if step["undo"].is_string() && (is_agent || is_done) {
-                self.undo.push((place, input.clone()));
+                self.undo.push((place, None, input.clone()));
             }
             answers.extend(answer);
             if !is_agent
@@ -261,22 +296,31 @@ impl Reference<'_> {
                 .map(|answer| answer["n"].as_u64())
                 .sum::<Option<u64>>()
                 .map(Json::from),
-            "merge" => Some(
-                answers
+            "merge" => {
+                let fields = Vec::from_iter(
+                    answers
+                        .iter()
+                        .flat_map(|answer| answer.as_object().unwrap().clone()),
+                );
+                let merged = Json::from_iter(fields.clone());
+                fields
                     .iter()
-                    .flat_map(|answer| answer.as_object().unwrap().clone())
-                    .collect(),
-            ),
+                    .all(|(name, value)| merged[name] == *value)
+                    .then_some(merged)
+            }
             _ => Some(json!(answers)),
         }
     }
 
-    fn undo(&mut self, is_meant: impl Fn(usize) -> bool) -> bool {
-        let meant = Vec::from_iter(self.undo.extract_if(.., |(place, _)| is_meant(*place)));
+    fn undo(&mut self, is_meant: impl Fn(usize, Option<usize>) -> bool) -> bool {
+        let meant = Vec::from_iter(
+            self.undo
+                .extract_if(.., |(place, kept, _)| is_meant(*place, *kept)),
+        );
         let outcomes = meant
             .iter()
             .rev()
-            .map(|(_, input)| self.world.perform("t/undo", input));
+            .map(|(.., input)| self.world.perform("t/undo", input));
         outcomes
             .filter(|outcome| matches!(outcome, Outcome::Failed(_)))
             .count()

@@ -35,15 +35,15 @@ fn a_vote_ends_as_soon_as_its_weights_decide_it() {
             .contains("1 instead of 3, and the open votes")
     );
     let misspelt = vote("3 of okay = true", &weights, json!([true, true, true]));
-    assert!(misspelt.unwrap_err().contains("no answer has \"okay\""));
+    assert!(misspelt.unwrap_err().contains("okay is missing"));
 
     let steps = json!([{ "name": "v", "do": ["a", "b", "c"], "take": "4 of ok = true", "weights": weights }]);
     assert_eq!(json!(arrange(&workflow(&steps)))[0]["enough"], 2);
 }
 
 #[test]
-fn the_heaviest_answer_wins_and_the_first_one_in_a_tie() {
-    for (weight, winner) in [(1, "a"), (2, "a"), (3, "c")] {
+fn the_heaviest_answer_wins_and_a_tie_has_no_winner() {
+    for (weight, winner) in [(1, "a"), (3, "c")] {
         let won = vote(
             "most ok",
             &json!({ "c": weight }),
@@ -51,8 +51,14 @@ fn the_heaviest_answer_wins_and_the_first_one_in_a_tie() {
         );
         assert_eq!(won.unwrap()["who"], winner, "{weight}");
     }
-    let tie = vote("most ok", &json!({ "a": 2 }), json!([false, true, true]));
-    assert_eq!(tie.unwrap()["who"], "a");
+    for votes in [
+        json!([false, true, true]),
+        json!(["yes", "no", "No "]),
+        json!([true, false, "no"]),
+    ] {
+        let tie = vote("most ok", &json!({ "a": 2 }), votes);
+        assert!(tie.unwrap_err().contains("is tied"));
+    }
 }
 
 #[test]

@@ -24,8 +24,6 @@ pub(in crate::grants) enum Form {
     File,
     /// Likewise, for a workspace at another place than the usual one.
     FileAt(String),
-    /// It is the whole answer of a step in a workflow, whose text may be that of a number or a flag.
-    Answer,
 }
 
 /// The number in a text such as `-10.00`. Servers disagree about exponents, separators and leading zeros, so these have none.
@@ -110,15 +108,8 @@ impl Form {
         match value {
             Json::Number(_) => Some(value.clone()),
             Json::String(text) if *self == Self::Decimal => decimal(text).map(Json::from),
-            _ => self.scalar(value).filter(Json::is_number),
+            _ => None,
         }
-    }
-
-    /// The number or the flag in the text of an answer.
-    pub(super) fn scalar(&self, value: &Json) -> Option<Json> {
-        let text = value.as_str().filter(|_| *self == Self::Answer)?;
-        let read: Json = serde_json::from_str(text).ok()?;
-        (read.is_number() || read.is_boolean()).then_some(read)
     }
 
     /// Whether a value clearly meets a comparison.
@@ -127,7 +118,6 @@ impl Form {
             (_, Comparison::Equal) if let Some(place) = self.place() => {
                 spelled_as(&constant.text, place, value.as_str()?).map(Json::from)
             }
-            (Self::Answer, _) => self.scalar(value),
             // Equal numbers can be different texts, as the versions 1.1 and 1.10 are.
             (_, Comparison::Equal) => None,
             _ => self.number(value),
@@ -153,16 +143,6 @@ impl Form {
 }
 
 impl Conditions {
-    /// Lets each condition on a top-level text also read it as a number or a flag.
-    #[must_use]
-    pub fn reading_whole_texts(mut self) -> Self {
-        let is_whole = |condition: &&mut Condition| condition.path.len() == 1;
-        for condition in self.all.iter_mut().filter(is_whole) {
-            condition.form = Form::Answer;
-        }
-        self
-    }
-
     /// Tells the conditions on the argument at `path` how the tool reads it.
     pub(in crate::grants) fn read_as(&mut self, path: &[String], form: &Form) {
         let is_meant = |condition: &&mut Condition| condition.path == path;

@@ -105,13 +105,40 @@ impl Conditions {
         })
     }
 
-    /// A value that they name for the argument at `path`, although it has another type than `example`.
+    /// A value that they name for the argument at `path`, although it has another type than `example`. Unless `is_exact`, a text can be any value.
     pub(in crate::grants) fn mistyped_value(
         &self,
         path: &[String],
         example: &Json,
+        is_exact: bool,
     ) -> Option<&str> {
-        self.named_value(path, |constant| !constant.has_type_of(example))
+        self.named_value(path, |constant| match is_exact {
+            true => !constant.is_of_type(example),
+            false => !example.is_string() && !constant.has_type_of(example),
+        })
+    }
+
+    /// Each path on a right side with the one on its left side, and whether the two are compared as numbers.
+    pub fn pairs(&self) -> impl Iterator<Item = (&[String], &[String], bool)> {
+        self.all.iter().flat_map(|condition| {
+            let is_limit = condition.choices().is_none();
+            let rights = condition.right_paths();
+            rights.map(move |right| (condition.path.as_slice(), right, is_limit))
+        })
+    }
+
+    /// Whether they use `null`, a place in a list or a path on the right side, which earlier editions took for words.
+    pub(in crate::grants) fn has_new_forms(&self) -> bool {
+        self.all.iter().any(|condition| {
+            let mut names = condition
+                .path
+                .iter()
+                .skip_while(|name| *name == "segment")
+                .skip(1);
+            condition.accepts_null()
+                || condition.right_paths().next().is_some()
+                || names.any(|name| super::list_place(name).is_some())
+        })
     }
 
     fn named_value(&self, path: &[String], is_wanted: impl Fn(&Constant) -> bool) -> Option<&str> {
@@ -122,16 +149,17 @@ impl Conditions {
             .filter_map(Condition::choices)
             .flatten();
         named
-            .find(|constant| !constant.is_user() && is_wanted(constant))
+            .find(|constant| constant.is_value() && is_wanted(constant))
             .map(|constant| constant.text.as_str())
     }
 
-    /// A value that looks like the syntax of another language, such as `[a, b]` or `1,000`, but is taken literally.
-    pub(in crate::grants) fn odd_value(&self) -> Option<&str> {
-        let is_odd = |Constant {
-                          text, is_quoted, ..
-                      }: &&Constant| {
-            !is_quoted
+    /// The fault and the correction of a value that looks like the syntax of another language, such as `[a, b]` or `1,000`, but is taken literally.
+    #[must_use]
+    pub fn odd_value(&self) -> Option<(String, String)> {
+        let is_odd = |constant: &&Constant| {
+            let text = &constant.text;
+            !constant.is_quoted
+                && constant.path().is_none()
                 && (text.contains(['[', ']', '(', ')', '{', '}', '|', '“', '”', '‘', '’'])
                     || text.starts_with(['!', '$', '€'])
                     || text.starts_with("user.")
@@ -144,7 +172,8 @@ impl Conditions {
             .find_map(|condition| match &condition.check {
                 Check::OneOf(all)
                     if let [one] = all.as_slice()
-                        && !one.is_like
+                        && !one.is_like()
+                        && !one.is_literal
                         && one.text.contains(',') =>
                 {
                     Some(one)
@@ -153,7 +182,13 @@ impl Conditions {
                 Check::Compare(_, one) => Some(one).filter(is_odd),
                 Check::From(_) => None,
             });
-        odd.map(|constant| constant.text.as_str())
+        let correction = "write values as in `in a, b`, `= user` and `> 1000`, and put an unusual text in straight quotes";
+        odd.map(|constant| {
+            (
+                format!("takes {} literally", constant.text),
+                correction.to_owned(),
+            )
+        })
     }
 
     /// The values with a `*`, each with the path of its argument, and whether that `*` is narrow.
@@ -180,10 +215,7 @@ impl Conditions {
     }
 
     /// The paths of the arguments with `?`, or of those without it.
-    pub(in crate::grants) fn paths_where(
-        &self,
-        is_optional: bool,
-    ) -> impl Iterator<Item = &[String]> {
+    pub fn paths_where(&self, is_optional: bool) -> impl Iterator<Item = &[String]> {
         self.all
             .iter()
             .filter(move |condition| condition.is_optional == is_optional)
@@ -226,6 +258,14 @@ impl Condition {
     /// Whether each value that meets this condition meets the other one.
     fn is_narrower(&self, other: &Self) -> bool {
         use Comparison::{Greater, GreaterOrEqual, Less, LessOrEqual};
+        if self
+            .right_paths()
+            .chain(other.right_paths())
+            .next()
+            .is_some()
+        {
+            return self.check == other.check;
+        }
         if let (Some(own), Some(others)) = (self.choices(), other.choices()) {
             return own
                 .iter()
@@ -264,8 +304,13 @@ impl Condition {
 }
 
 impl Constant {
-    fn is_text(&self) -> bool {
-        !self.is_user() && self.number().is_none()
+    /// False for `user`, `null` and paths.
+    fn is_value(&self) -> bool {
+        !self.is_user() && !self.is_null() && self.path().is_none()
+    }
+
+    pub(super) fn is_text(&self) -> bool {
+        self.is_value() && self.number().is_none()
     }
 
     fn includes(&self, other: &Self) -> bool {

@@ -2,66 +2,18 @@
 //!
 //! A doubtful value does not meet the condition of a grant. Here it does, or `"5000"` would escape the question that `5000` raises.
 
-use super::{Argument, Check, Condition, Conditions, Constant, excerpt, text_of, values};
+use super::{Argument, Check, Condition, Conditions, Constant, text_of, values, values_in};
 use crate::grants::evidence::identity;
 use crate::grants::legacy::Edition;
 use crate::wildcard::{address, matches_text};
 use serde_json::Value as Json;
 
 impl Conditions {
-    /// Why it is unclear whether conditions fail for `value`. `None` if one of them clearly fails, as it does for an empty list and
-    /// for a path whose first part `value` lacks.
-    #[must_use]
-    pub fn doubt(&self, value: &Json) -> Option<String> {
-        let mut doubt = None;
-        for condition in &self.all {
-            let path = condition.path.join(".");
-            let has_type = |found: &Json| {
-                let scalar = condition.form.scalar(found);
-                let has_type_of = |one: &Constant| {
-                    one.has_type_of(found)
-                        || scalar.as_ref().is_some_and(|read| one.has_type_of(read))
-                };
-                condition
-                    .choices()
-                    .is_none_or(|all| all.iter().any(has_type_of))
-            };
-            let found = values(value, &condition.path);
-            let holds = |found: &Argument<'_>| matches!(found, Argument::Value(found) if condition.holds(found, &[], None));
-            let other_type = found.iter().find_map(|found| match found {
-                Argument::Value(found) if !has_type(found) => Some(found),
-                _ => None,
-            });
-            if found.iter().any(holds) {
-                continue;
-            }
-            if let Some(found) = other_type {
-                doubt = Some(format!(
-                    "{path} is {}, which `{condition}` cannot compare",
-                    excerpt(&found.to_string())
-                ));
-            } else if condition.is_optional
-                && found.iter().any(|found| matches!(found, Argument::Missing))
-            {
-                continue;
-            } else if value.get(condition.path.first()?).is_some()
-                && is_absent(value, &condition.path)
-            {
-                doubt = Some(format!(
-                    "{path} is missing; write `{path}?` if the step is then to be done"
-                ));
-            } else {
-                return None;
-            }
-        }
-        doubt
-    }
-
     /// The conditions that these arguments decide, whatever further arguments, sources and user a call has.
     pub(in crate::grants) fn decided_by(&self, given: &Json) -> Self {
         let is_decided = |condition: &&Condition| {
-            let name = condition.path.first();
-            name.is_some_and(|name| given.get(name).is_some())
+            let mut paths = condition.right_paths().chain([condition.path.as_slice()]);
+            paths.all(|path| path.first().is_some_and(|name| given.get(name).is_some()))
                 && !condition.names_user()
                 && !matches!(condition.check, Check::From(_))
         };
@@ -74,11 +26,17 @@ impl Conditions {
     /// False only if an argument clearly fails a condition, or if an optional one is missing.
     pub(in crate::grants) fn may_hold(&self, arguments: &Json, user: Option<&str>) -> bool {
         self.all.iter().all(|condition| {
-            values(arguments, &condition.path)
+            let resolved = condition.resolved(|path| values(arguments, path)).ok();
+            values_in(condition.edition, arguments, &condition.path)
                 .into_iter()
                 .any(|argument| match argument {
-                    Argument::Value(value) => condition.may_hold(value, user),
-                    Argument::Missing => !condition.is_optional,
+                    Argument::Value(value) => resolved
+                        .as_ref()
+                        .is_none_or(|resolved| resolved.may_hold(value, user)),
+                    Argument::Null if condition.accepts_null() => true,
+                    Argument::Missing | Argument::Null | Argument::EmptyList { .. } => {
+                        !condition.is_optional
+                    }
                     Argument::OtherType | Argument::OtherCase(_) => true,
                 })
         })
@@ -104,23 +62,17 @@ fn place(text: &str) -> Option<(String, String)> {
     ))
 }
 
-fn is_absent(value: &Json, path: &[String]) -> bool {
-    match (value, path.split_first()) {
-        (Json::Array(items), _) => items.iter().any(|item| is_absent(item, path)),
-        (_, Some((name, rest))) => value.get(name).is_none_or(|field| is_absent(field, rest)),
-        (_, None) => value.is_null(),
-    }
-}
-
 impl Condition {
-    fn may_hold(&self, value: &Json, user: Option<&str>) -> bool {
+    pub(super) fn may_hold(&self, value: &Json, user: Option<&str>) -> bool {
         match (self.choices(), &self.check) {
             (Some(all), _) => {
                 let may_equal = |one: &Constant| match self.form.spellings(one, value) {
                     Some(all) if !one.is_user() => all.iter().any(|path| one.resembles(path)),
                     _ => one.may_equal(value, user),
                 };
-                all.iter().any(may_equal) || !all.iter().any(|one| one.has_type_of(value))
+                let mut typed = all.iter().filter(|one| !one.is_null()).peekable();
+                all.iter().any(may_equal)
+                    || (typed.peek().is_some() && !typed.any(|one| one.has_type_of(value)))
             }
             (None, Check::Compare(comparison, limit)) => self
                 .form
@@ -147,6 +99,9 @@ impl Constant {
         let text = text_of(value);
         if self.is_user() {
             return user.is_none_or(|user| identity(user) == identity(&text));
+        }
+        if self.is_null() {
+            return identity(&text) == self.text;
         }
         let is_unclear_path = text
             .split(['/', '\\'])

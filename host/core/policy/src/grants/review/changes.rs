@@ -24,6 +24,8 @@ impl Grants {
             let unless = line.unless.iter();
             Vec::from_iter(unless.flat_map(|unless| of_conditions(&line.to_string(), unless)))
         });
+        let triggers =
+            (self.restrictions()).filter_map(|line| of_forms(&line.to_string(), &line.when));
         let of_flows = self
             .flows
             .values()
@@ -32,6 +34,7 @@ impl Grants {
         let repeats = self.http.iter().filter_map(of_repeats);
         granted
             .chain(exempted)
+            .chain(triggers)
             .chain(schemes)
             .chain(repeats)
             .collect()
@@ -51,7 +54,17 @@ fn of_conditions(line: &str, conditions: &Conditions) -> Vec<Change> {
             "write 'user' in quotes if you mean that text".to_owned(),
         )
     });
-    wildcard.into_iter().chain(user).collect()
+    let changes = wildcard.into_iter().chain(user);
+    changes.chain(of_forms(line, conditions)).collect()
+}
+
+fn of_forms(line: &str, conditions: &Conditions) -> Option<Change> {
+    conditions.has_new_forms().then(|| {
+        (
+            format!("in `{line}`, a number in a path is now a place in a list, and `null` and `$name` are no longer words"),
+            "write 'null' or '$name' in quotes if you mean that text".to_owned(),
+        )
+    })
 }
 
 fn of_scheme(grant: &HttpGrant) -> Option<Change> {

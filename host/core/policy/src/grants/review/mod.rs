@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `void` | Does another line cancel this one? |
 //! | `names` | Do the tools and arguments in the rules exist? |
+//! | `inputs` | Does a step of a workflow give a tool what it takes? |
 //! | `wildcards` | Does an allowed value mean what it seems to? |
 //! | `routes` | Can the agent make a limited call in another way? |
 //! | `changes` | Which lines have another meaning than in the last release? |
@@ -12,6 +13,7 @@
 
 mod access;
 mod changes;
+mod inputs;
 mod names;
 mod routes;
 mod void;
@@ -19,6 +21,8 @@ mod widening;
 mod wildcards;
 
 pub use access::{Access, Policy};
+pub use inputs::input_slip;
+pub use names::answer_slip;
 pub use routes::PROVIDER;
 
 use super::conditional::ConditionalGrant;
@@ -134,6 +138,7 @@ impl Grants {
             target,
             paths: conditions
                 .paths()
+                .chain(conditions.right_paths())
                 .chain(once.into_iter().flat_map(Once::paths))
                 .map(|path| (path.to_vec(), conditions.limit(path)))
                 .collect(),

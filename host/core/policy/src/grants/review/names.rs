@@ -3,9 +3,9 @@
 use super::{Line, Problem, ProblemKind};
 use crate::did_you_mean::nearest;
 use crate::function::unversioned;
-use crate::grants::conditions::Conditions;
+use crate::grants::conditions::{Conditions, EVENT};
 use crate::grants::once::Once;
-use crate::grants::outline::{Catalog, field, fields, parts, takes_decimal_text};
+use crate::grants::outline::{Catalog, at, field, fields, is_place, parts, takes_decimal_text};
 use crate::grants::restriction::{RESTRICT, Restriction};
 use crate::grants::set::Grants;
 use crate::grants::target::Target;
@@ -70,15 +70,13 @@ pub(super) fn check(
 ) -> Vec<Problem> {
     let of_grants = lines.iter().filter_map(|line| {
         let slip = match line.target {
-            Target::Request(_) if line.conditions.argument_names().any(|name| name == "body") => {
-                Slip::new(
-                    "cannot see the body of a request".to_owned(),
-                    format!(
-                        "move the condition to {RESTRICT} = [\"{} only if …\"]",
-                        line.target
-                    ),
-                )
-            }
+            Target::Request(_) if reads_body(&line.conditions) => Slip::new(
+                "cannot see the body of a request".to_owned(),
+                format!(
+                    "move the condition to {RESTRICT} = [\"{} only if …\"]",
+                    line.target
+                ),
+            ),
             _ => check_rule(&line.target, &line.conditions, line.once.as_ref(), catalog).err()?,
         };
         Some(line.problem(ProblemKind::Misleading, slip.fault, slip.correction))
@@ -99,6 +97,9 @@ pub(super) fn check(
             catalog,
         ) {
             Err(slip) => (ProblemKind::Misleading, slip),
+            Ok(()) if let Some((fault, correction)) = restriction.when.foreign_pattern() => {
+                (ProblemKind::Void, Slip::new(fault, correction))
+            }
             Ok(()) => (
                 ProblemKind::Misleading,
                 bystander(restriction, &conditions, lines, restrictions, catalog)?,
@@ -113,6 +114,11 @@ pub(super) fn check(
         })
     });
     of_grants.chain(of_restrictions).collect()
+}
+
+fn reads_body(conditions: &Conditions) -> bool {
+    let mut paths = conditions.paths().chain(conditions.right_paths());
+    paths.any(|path| path.first().is_some_and(|name| name == "body"))
 }
 
 impl Grants {
@@ -190,14 +196,15 @@ fn check_rule(
     once: Option<&Once>,
     catalog: &Catalog,
 ) -> Result<(), Slip> {
-    if let Some(value) = conditions.odd_value() {
-        return Err(Slip::new(format!("takes {value} literally"), "write values as in `in a, b`, `= user` and `> 1000`, and put an unusual text in straight quotes".to_owned()));
+    if let Some((fault, correction)) = conditions.odd_value() {
+        return Err(Slip::new(fault, correction));
     }
     let schemas = match target {
         Target::Request(_) => vec![&*REQUEST],
         Target::Memory(_) => vec![&*ENTRY],
         _ => schemas(target, catalog)?,
     };
+    check_words(conditions, &schemas)?;
     for source in conditions.source_tools() {
         self::schemas(&Target::Tool(source.to_owned()), catalog)?;
     }
@@ -211,7 +218,10 @@ fn check_rule(
             .and_then(|slips| slips.into_iter().min_by_key(|slip| slip.is_vague))
             .map_or(Ok(()), Err)
     };
-    conditions.paths().try_for_each(check_path)?;
+    conditions
+        .paths()
+        .chain(conditions.right_paths())
+        .try_for_each(check_path)?;
     once.into_iter().flat_map(Once::paths).try_for_each(|path| {
         check_path(path).map_err(|slip| {
             let period = match path.join(".").as_str() {
@@ -222,6 +232,36 @@ fn check_rule(
             Slip { correction: format!("`once per` takes an argument, so count calls with budget = [\"1 call of {target} per {period}\"]"), ..slip }
         })
     })
+}
+
+/// Refuses a word that looks like the path of an argument, unless a schema lists it as a value.
+fn check_words(conditions: &Conditions, schemas: &[&Json]) -> Result<(), Slip> {
+    if let Some(path) = conditions.right_paths().find(|path| {
+        let is_argument =
+            |schema: &&Json| !at(schema, path.get(..1).unwrap_or_default()).is_empty();
+        path.first().is_some_and(|name| name == EVENT) && !schemas.iter().any(is_argument)
+    }) {
+        let path = path.join(".");
+        let fault =
+            format!("compares with ${path}, but a rule sees only the arguments of its call");
+        return Err(Slip::new(fault, format!("write `from {path}`")));
+    }
+    let is_name = |first: &str, left: &[String], word: &str| {
+        let is_listed = |schema: &&Json| {
+            let lists = at(schema, left)
+                .into_iter()
+                .filter_map(|part| part.get("enum")?.as_array());
+            lists.flatten().any(|value| value == word)
+        };
+        let has_it = |schema: &&Json| !at(schema, &[first.to_owned()]).is_empty();
+        (schemas.iter().any(has_it) || conditions.argument_names().any(|name| name == first))
+            && !schemas.iter().any(is_listed)
+    };
+    conditions
+        .unmarked_path(is_name)
+        .map_or(Ok(()), |(fault, correction)| {
+            Err(Slip::new(fault, correction))
+        })
 }
 
 /// The server or interface of a target, and its name there.
@@ -261,9 +301,31 @@ pub(super) fn check_argument(
     path: &[String],
     conditions: &Conditions,
 ) -> Result<(), Slip> {
+    let here = find(root, path, "argument")?;
+    check_values(here, path, conditions, false)
+}
+
+/// The fault and its correction, if the answers that `root` describes lack a path, or cannot have the values that the conditions of a
+/// step compare it with.
+#[must_use]
+pub fn answer_slip(
+    root: &Json,
+    path: &[String],
+    conditions: &Conditions,
+) -> Option<(String, String)> {
+    let slip =
+        find(root, path, "field").and_then(|here| check_values(here, path, conditions, true));
+    slip.err().map(|slip| (slip.fault, slip.correction))
+}
+
+/// The schemas at a path. Empty if nothing is known about it.
+fn find<'a>(root: &'a Json, path: &[String], noun: &str) -> Result<Vec<&'a Json>, Slip> {
     let name = path.join(".");
     let mut here = parts(root, [root]);
     for step in path {
+        if is_place(&here, step) {
+            continue;
+        }
         let fields = fields(&here);
         let is_open = |part: &&Json| {
             part.get("patternProperties")
@@ -275,14 +337,14 @@ pub(super) fn check_argument(
                 .iter()
                 .any(|part| part.get("additionalProperties").is_some());
             if (fields.is_empty() && !is_closed) || here.iter().any(is_open) {
-                return Ok(());
+                return Ok(Vec::new());
             }
             let contains_it = |schema| {
                 self::fields(&parts(root, [schema]))
                     .iter()
                     .any(|(field, _)| field == step)
             };
-            let fault = format!("names the argument {name}, which does not exist");
+            let fault = format!("names the {noun} {name}, which does not exist");
             return Err(
                 match fields.iter().find(|(_, schema)| contains_it(*schema)) {
                     Some((outer, _)) => Slip::new(fault, format!("write {outer}.{step}")),
@@ -296,6 +358,17 @@ pub(super) fn check_argument(
         }
         here = field(root, &here, step);
     }
+    Ok(here)
+}
+
+/// With `is_exact`, a text is never a number or a flag.
+fn check_values(
+    mut here: Vec<&Json>,
+    path: &[String],
+    conditions: &Conditions,
+    is_exact: bool,
+) -> Result<(), Slip> {
+    let name = path.join(".");
     here.retain(|part| {
         part.get("enum")
             .or(part.get("type"))
@@ -312,10 +385,12 @@ pub(super) fn check_argument(
     for (kinds, example, form) in [
         (&["boolean"][..], json!(true), "true or false"),
         (&["number", "integer"], json!(0), "a plain number"),
+        (&["string"], json!(""), "a text in quotes"),
+        (&["object"], json!({}), "the path of one of its fields"),
     ] {
         if let Some(value) = conditions
-            .mistyped_value(path, &example)
-            .filter(|_| has_type(kinds))
+            .mistyped_value(path, &example, is_exact)
+            .filter(|_| has_type(kinds) && (is_exact || !example.is_object()))
         {
             return Err(Slip::new(
                 format!("names the value {value}, which {name} cannot have"),
@@ -324,11 +399,16 @@ pub(super) fn check_argument(
         }
     }
     if conditions.limit(path)
-        && has_type(&["string"])
-        && !here.iter().copied().any(takes_decimal_text)
+        && ((has_type(&["string"]) && (is_exact || !here.iter().copied().any(takes_decimal_text)))
+            || has_type(&["boolean", "object"]))
     {
+        let kind = if has_type(&["string"]) {
+            "a text"
+        } else {
+            "none"
+        };
         return Err(Slip::new(
-            format!("compares {name} with a number, but it is a text"),
+            format!("compares {name} with a number, but it is {kind}"),
             "list its values with `in`".to_owned(),
         ));
     }

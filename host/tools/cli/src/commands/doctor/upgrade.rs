@@ -3,10 +3,11 @@
 use super::DoctorCheck;
 use crate::args::Global;
 use crate::{context, paths};
-use manes_policy::grants::Edition;
+use manes_policy::grants::{Edition, PEOPLE};
 use manes_policy::topic::Topic;
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
+use manes_workflow::{Step, Take};
 use std::collections::BTreeSet;
 
 /// The check of a project whose ledger comes from an earlier version.
@@ -57,6 +58,7 @@ fn of_features(manifest: &Manifest) -> Vec<Change> {
     let mut changes = Vec::new();
     for (names, change, step) in [
         of_calls(manifest),
+        of_workflows(manifest),
         of_services(manifest),
         of_privacy(manifest),
         of_stored_files(manifest),
@@ -138,6 +140,39 @@ fn of_calls(manifest: &Manifest) -> Vec<Feature<'_>> {
             written_in(&["js", "mjs", "ts"]),
             "after its next build, a time zone or a 64-bit integer that JavaScript would round throws an error",
             "add the offset yourself, and declare such numbers as strings",
+        ),
+    ]
+}
+
+fn of_workflows(manifest: &Manifest) -> Vec<Feature<'_>> {
+    let with_step =
+        |has: fn(&Step) -> bool| those(&manifest.workflow, |own| own.steps.iter().any(has));
+    vec![
+        (
+            with_step(|step| {
+                step.guards()
+                    .chain(&step.until)
+                    .chain(step.vote())
+                    .next()
+                    .is_some()
+            }),
+            "a condition that meets a missing field, another type or another spelling now fails the workflow",
+            "write `?` after an optional field, and add unless = \"STEP.FIELD? = null\" if the step is then to be skipped",
+        ),
+        (
+            with_step(|step| matches!(step.take, Some(Take::Most(_) | Take::Merge))),
+            "a tie under `most`, or a `merge` of answers that disagree, now fails its step",
+            "break ties with `weights`, and give answers with the same field a step each",
+        ),
+        (
+            with_step(|step| step.targets.iter().any(|target| target.starts_with(PEOPLE))),
+            "after a person's change, the approvals that apply to the new values are now asked, also again",
+            "put the approvals that change values first",
+        ),
+        (
+            with_step(|step| step.undo.is_some()),
+            "a cancellation now undoes the steps, and the `undo` of a step is left out if its inner workflow has undone itself",
+            "use `manes cancel --no-undo` to freeze a workflow",
         ),
     ]
 }
