@@ -5,6 +5,7 @@
 mod cancelling;
 mod doubts;
 mod forks;
+mod owner;
 mod undoing;
 
 use crate::cli::cmd::{Cmd, until};
