@@ -52,7 +52,7 @@ impl FromStr for Test {
                 "`{text}`: a step cannot use `from` or `ask`; compare values"
             )),
             false => Ok(Self {
-                conditions: conditions.into_test(),
+                conditions: conditions.into_test().without_user(),
                 named: Map::new(),
             }),
         }

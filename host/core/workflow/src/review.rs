@@ -122,13 +122,8 @@ impl Workflow {
                 first != word || (other != place && order.can_read(other, place))
             })
         };
-        let user = conditions.names_user().then(|| {
-            (
-                "compares a value with `user`, but only rules know the user".to_owned(),
-                "write 'user' for the text, or move the condition to `restrict`".to_owned(),
-            )
-        });
-        user.or_else(|| conditions.odd_value())
+        conditions
+            .odd_value()
             .or_else(|| conditions.unmarked_path(is_step))
             .or_else(|| conditions.foreign_pattern())
     }

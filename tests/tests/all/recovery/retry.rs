@@ -165,7 +165,7 @@ fn a_letter_lists_its_tasks_and_the_arguments_that_a_person_has_set() {
         letters[0]["writes"][0]["arguments"],
         r#"{"note":0,"order":"B2"}"#
     );
-    assert_eq!(letters[1]["writes"][0]["certain"], false);
+    assert_eq!(letters[1]["writes"], letters[0]["writes"]);
 }
 
 #[test]

@@ -200,7 +200,7 @@ fn a_flow_shows_what_was_skipped_approved_and_undone() {
         .stdout;
     let lines = [
         "step audit  skipped by `find.hits.0.score > $event.limit`, because find.hits.0.score is 0.5, event.limit is 0.9",
-        r#"has approved people/boss with {"amount":12.5,"limit":0.9}, changed to {"amount":9.5,"limit":0.9}"#,
+        r#"has changed people/boss from {"limit":0.9,"amount":12.5} to {"limit":0.9,"amount":9.5}"#,
         "step hold  undone by shop/free",
     ];
     let places = lines.map(|line| shown.find(line).expect(&shown));
@@ -238,5 +238,5 @@ fn a_change_at_the_question_of_a_rule_cannot_pass_the_guard_of_its_step() {
         )
         .exits(code);
     }
-    assert_eq!(shop.calls(), [r#"pay {"amount":150,"note":"b"}"#]);
+    assert_eq!(shop.calls(), [r#"pay {"note":"b","amount":150}"#]);
 }

@@ -190,9 +190,7 @@ impl Conditions {
         self.need_sources() || self.names_user()
     }
 
-    /// Whether they compare a value with the word `user`.
-    #[must_use]
-    pub fn names_user(&self) -> bool {
+    pub(super) fn names_user(&self) -> bool {
         self.all.iter().any(Condition::names_user)
     }
 

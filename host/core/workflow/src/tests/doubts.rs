@@ -41,6 +41,7 @@ fn an_unknown_condition_fails_the_workflow() {
         (asking("a.none > 9"), false, "a"),
         (asking("a.word = true"), false, "a"),
         (asking("a.word = Yes"), false, "a"),
+        (asking("a.word = user"), true, "a t/pay"),
         (asking("a.none = null"), true, "a people/yes t/pay"),
         (asking("a.n = $event.n"), true, "a people/yes t/pay"),
         (

@@ -64,16 +64,17 @@ fn step(view: &StepView, style: Style) -> String {
     )
 }
 
-/// The line of a call already tells of a refusal.
+/// The line of a call already names who has approved or refused it.
 fn approval(view: &ApprovalView, style: Style) -> Option<String> {
-    let answer = Some(&view.answer).filter(|answer| answer.approves)?;
-    let shown = excerpt(&plain(&view.arguments.to_string()));
-    let changed = answer.arguments.as_ref();
-    let changed =
-        changed.map(|changed| format!(", changed to {}", excerpt(&plain(&changed.to_string()))));
-    let (by, about) = (plain(&answer.by), plain(&view.about));
+    let changed = view
+        .answer
+        .arguments
+        .as_ref()
+        .filter(|_| view.answer.approves)?;
+    let [shown, changed] =
+        [&view.arguments, changed].map(|json| excerpt(&plain(&json.to_string())));
+    let (by, about) = (plain(&view.answer.by), plain(&view.about));
     Some(style.dim(&format!(
-        "{by} has approved {about} with {shown}{}",
-        changed.unwrap_or_default()
+        "{by} has changed {about} from {shown} to {changed}"
     )))
 }

@@ -100,7 +100,6 @@ fn a_value_that_looks_like_something_else_needs_a_mark() {
         { do = 'log' }, { do = 'people/boss', if = 'event.who = log' } => write $log
         { do = 'people/boss', if = 'event.payer in a, event.payee' } => write $event.payee
         { do = 'reader', until = 'note = risk' } => or $reader.risk
-        { do = 'people/boss', if = 'event.who = user' } => write 'user'
         { do = 'people/boss', if = 'event.sql like %DROP%' } => literally '%DROP%'
         { do = 'people/boss', if = 'event.to in [a, b]' } => takes [a literally
         "#,

@@ -74,6 +74,15 @@ fn scalar(value: &Json) -> Option<Json> {
 }
 
 impl Conditions {
+    /// These conditions with `user` as an ordinary text, because a step knows no user.
+    #[must_use]
+    pub fn without_user(mut self) -> Self {
+        for (_, constant) in self.constants_mut() {
+            constant.is_quoted |= constant.is_user();
+        }
+        self
+    }
+
     /// Judges the conditions. `named` has the event and the answers so far, and lacks the steps that were skipped. The paths on the
     /// left side lead into `own` if there is one.
     #[must_use]
