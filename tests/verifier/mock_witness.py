@@ -5,6 +5,7 @@
     mock_witness.py FILE NAME backdated    writes a flow whose middle record comes from a later block
 
 If FOLDER/keys exists, the witness accepts only the log keys in that file.
+While the number in FOLDER/wrong is positive, each request lowers it, and is answered with a far too large size.
 """
 
 import base64
@@ -48,6 +49,10 @@ def answer(request):
     old, *path = head.split("\n")
     origin, size, root = checkpoint.head_of(note)
     known = HEADS.get(origin, (0, tree.EMPTY))
+    wrong = FOLDER / "wrong"
+    if wrong.exists() and (left := int(wrong.read_text() or 0)):
+        wrong.write_text(str(left - 1))
+        return 409, "900000000\n"
     if not is_trusted(note, origin):
         return 403, ""
     if int(old[4:]) > size:

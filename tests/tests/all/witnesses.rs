@@ -417,6 +417,27 @@ fn a_rollback_and_a_fork_are_reported_until_the_witness_is_replaced() {
 }
 
 #[test]
+fn wrong_answers_do_not_end_witnessing() {
+    let shop = Shop::new(1);
+    let up = shop.desk.up_with(&["--metrics", "127.0.0.1:0"]);
+    let wrong = shop.desk.folder().join("wrong");
+    for (answers, is_reported) in [("1", false), ("2", true)] {
+        until_seen(&up);
+        fs::write(&wrong, answers).unwrap();
+        until("the wrong answers", || {
+            let is_over = fs::read_to_string(&wrong).unwrap() == "0";
+            is_over.then_some(()).or_else(|| {
+                shop.greet("Ada");
+                None
+            })
+        });
+        until_seen(&up);
+        assert_eq!(metric(&up, "conflict"), Some(0.0));
+        assert_eq!(up.errors().contains("possible fork"), is_reported);
+    }
+}
+
+#[test]
 fn work_goes_on_while_a_witness_hangs_or_lacks_a_new_key() {
     let shop = Shop::new(1);
     let a = &shop.witnesses[0];

@@ -116,11 +116,11 @@ impl<'a> Witness<'a> {
             .as_ref()
             .and_then(|(_, body)| checkpoint::parse(&body.note).ok());
         let cosigned = last.map_or(0, |(_, head)| head.size);
-        let presumed = state
-            .conflict
-            .as_ref()
-            .map_or(cosigned, |refusal| refusal.known);
-        let (status, body) = self.exchange(presumed).await?;
+        // Nobody signs a refusal or its size. So each round begins at the cosigned tree, and only a repeated refusal is recorded.
+        let (status, body) = match self.exchange(cosigned).await? {
+            (CONFLICT, _) if state.conflict.is_none() => self.exchange(cosigned).await?,
+            answer => answer,
+        };
         // A host that has lost the lead fails here, so it does not mistake the tree of its successor for a fork.
         if status == COSIGNED || state.conflict.is_none() {
             self.record(&state, status, &body).await?;
