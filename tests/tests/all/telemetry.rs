@@ -193,6 +193,37 @@ fn calls_of_models_and_tools_follow_the_conventions_for_generative_ai() {
     up.terminate();
 }
 
+#[test]
+fn the_variables_of_opentelemetry_name_the_service() {
+    for (name, wanted) in [("", "billing"), ("shipping", "shipping")] {
+        let desk = Desk::new(
+            "[role.clerk]\nprompt = 'Help.'\n[model.default]\nuses = 'script:model.toml'",
+        );
+        std::fs::write(
+            desk.folder().join("model.toml"),
+            "[[reply]]\ntext = 'Hello.'",
+        )
+        .unwrap();
+        let (address, bodies) = collector();
+        let _up = Up::ready(
+            Cmd::manes(&desk)
+                .args(["up", "--traces", &address])
+                .env("OTEL_RESOURCE_ATTRIBUTES", "service.name=billing")
+                .env("OTEL_SERVICE_NAME", name),
+        );
+        Cmd::manes(&desk).args(["run", "clerk", "hello"]).ok();
+        let body = until("spans", || bodies.try_recv().ok());
+        let request = ExportTraceServiceRequest::decode(body.as_slice()).unwrap();
+        let resource = request.resource_spans[0].resource.as_ref().unwrap();
+        let mut attributes = resource.attributes.iter();
+        let found = attributes.find(|found| found.key == "service.name");
+        assert_eq!(
+            found.and_then(|found| found.value.clone()?.value),
+            Some(Attribute::StringValue(wanted.to_owned()))
+        );
+    }
+}
+
 /// A host on which the desk example has paid a bill.
 fn payment() -> (Desk, Up, Receiver<Vec<u8>>) {
     let example = repository().join("examples/desk");

@@ -6,10 +6,12 @@ use manes_format::ids::{Digest, FlowId};
 use manes_format::record::RecordKind;
 use manes_ledger::{Entry, Ledger, LedgerError};
 use manes_runtime::query;
+use opentelemetry::Key;
 use opentelemetry_otlp::{
     ExporterBuildError, SpanExporter, WithExportConfig as _, WithHttpConfig as _,
 };
 use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::resource::{ResourceDetector as _, SdkProvidedResourceDetector};
 use opentelemetry_sdk::trace::{SpanData, SpanExporter as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,7 +69,7 @@ impl TraceExporter {
             url: url.clone(),
             source,
         })?;
-        exporter.set_resource(&Resource::builder().with_service_name("manes").build());
+        exporter.set_resource(&resource());
         Ok(Self { exporter, url })
     }
 
@@ -118,6 +120,18 @@ impl TraceExporter {
             tracing::warn!("dropped {} spans", batch.len());
         }
     }
+}
+
+/// What the variables of OpenTelemetry say about this service. Unless they name it, it is `manes`.
+fn resource() -> Resource {
+    // Only this detector prefers OTEL_SERVICE_NAME to OTEL_RESOURCE_ATTRIBUTES.
+    let detected = SdkProvidedResourceDetector.detect();
+    let name = detected
+        .get(&Key::from_static_str("service.name"))
+        .map(|name| name.to_string())
+        .filter(|name| !name.starts_with("unknown_service"))
+        .unwrap_or_else(|| "manes".to_owned());
+    Resource::builder().with_service_name(name).build()
 }
 
 /// The attempts that ended in these records, by flow. Each attempt is named by the hash of its start record. A new
