@@ -325,7 +325,7 @@ fn model(envelope: &Envelope, notes: &Item) -> (String, Vec<KeyValue>) {
         ("gen_ai.usage.output_tokens", usage("output")),
         ("gen_ai.usage.cache_read.input_tokens", usage("cached")),
         (
-            "gen_ai.usage.cache_creation.input_tokens",
+            "gen_ai.usage.cache_write.input_tokens",
             notes.get("cache_write"),
         ),
     ] {
@@ -343,7 +343,6 @@ fn provider_name(provider: &str) -> &str {
         "gemini" | "gemini_ix" => "gcp.gemini",
         "vertex" => "gcp.vertex_ai",
         "bedrock" | "bedrock_api" => "aws.bedrock",
-        "mistral" => "mistral_ai",
         "xai" => "x_ai",
         other => other,
     }
