@@ -68,7 +68,7 @@ fn request(stream: &TcpStream) -> Option<(String, Vec<u8>)> {
     Some((path, body))
 }
 
-fn spans(body: &[u8]) -> Vec<Span> {
+pub(crate) fn spans(body: &[u8]) -> Vec<Span> {
     let request = ExportTraceServiceRequest::decode(body).expect("the protocol of OpenTelemetry");
     let scopes = request
         .resource_spans

@@ -5,7 +5,9 @@
 //!
 //! No erasure reaches a collector, so a span has no reason of a denial or a failure. Those can quote arguments and results.
 
+use manes_engine::content::event::Event;
 use manes_engine::content::own;
+use manes_engine::content::trace::TraceParent;
 use manes_engine::recorded::bodies::CallBody;
 use manes_format::cbor::Item;
 use manes_format::ids::{Digest, FlowId};
@@ -15,7 +17,7 @@ use manes_policy::classifier::{MODELS, TOOLS};
 use manes_policy::function::FunctionId;
 use manes_runtime::attempt_record::AttemptRecord;
 use opentelemetry::trace::{
-    SpanContext, SpanId, SpanKind, Status, TraceFlags, TraceId, TraceState,
+    Link, SpanContext, SpanId, SpanKind, Status, TraceFlags, TraceId, TraceState,
 };
 use opentelemetry::{InstrumentationScope, KeyValue, StringValue, Value};
 use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
@@ -98,7 +100,7 @@ pub(crate) fn root(entry: &Entry) -> Option<SpanData> {
         return None;
     }
     let topic = envelope.topic.clone().unwrap_or_default();
-    Some(SpanBuilder::new(envelope.flow?).build(Span {
+    let mut span = SpanBuilder::new(envelope.flow?).build(Span {
         leaf: entry.leaf,
         parent: SpanId::INVALID,
         kind: SpanKind::Producer,
@@ -114,7 +116,21 @@ pub(crate) fn root(entry: &Entry) -> Option<SpanData> {
             number("manes.record", entry.index),
         ],
         status: Status::Unset,
-    }))
+    });
+    span.links.links.extend(caller(entry));
+    Some(span)
+}
+
+/// A link to the span that has sent an event.
+fn caller(entry: &Entry) -> Option<Link> {
+    let parent = TraceParent::of(&Event::delivered(entry)?.content.extensions)?;
+    Some(Link::with_context(SpanContext::new(
+        TraceId::from_bytes(parent.trace.to_be_bytes()),
+        SpanId::from_bytes(parent.span.to_be_bytes()),
+        TraceFlags::new(parent.flags),
+        true,
+        TraceState::default(),
+    )))
 }
 
 /// The spans of an ended attempt and of its calls.

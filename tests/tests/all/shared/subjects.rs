@@ -66,6 +66,22 @@ fn the_example_holds_on_a_shared_ledger() {
 }
 
 #[test]
+fn a_flow_links_to_the_trace_of_its_caller() {
+    let server = NatsServer::start("");
+    let desk = desk(&server, "[nats.in.open]\nsubject = 'shop'\ntopic = 'a.do'");
+    let (address, bodies) = crate::telemetry::collector();
+    let _up = desk.up_with(&["--traces", &address]);
+    let mut client = server.client();
+    client.publish_with(&[("traceparent", TRACE)], "shop", "[]");
+    let link = until("a link", || {
+        let spans = crate::telemetry::spans(&bodies.try_recv().ok()?);
+        spans.into_iter().find_map(|mut span| span.links.pop())
+    });
+    let [trace, span] = [&link.trace_id, &link.span_id].map(|id| manes_format::ids::hex(id));
+    assert_eq!(format!("00-{trace}-{span}-01"), TRACE);
+}
+
+#[test]
 fn chosen_headers_pass_and_only_a_section_lets_a_message_name_a_user() {
     let server = NatsServer::start("");
     let desk = desk(

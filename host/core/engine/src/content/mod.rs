@@ -21,6 +21,7 @@ pub mod thoughts;
 pub mod time;
 pub mod tool_result;
 pub mod tool_schema;
+pub mod trace;
 pub mod turn;
 
 /// The setting of an agent or capability that comes from another kind of section: `role`, `workflow`, `mcp` or `code`.
