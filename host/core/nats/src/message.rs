@@ -3,6 +3,7 @@
 use crate::cloud_events::{self, ForeignEvent};
 use manes_cluster::IncomingEvent;
 use manes_engine::content::event::{EventContent, EventData, NATS_SECTION, THREAD, TRUSTED, USER};
+use manes_engine::content::trace::TraceParent;
 use manes_format::ids::{hash, hex};
 use manes_runtime::host::Host;
 use manes_runtime::manifest::{NatsInput, PassedHeader};
@@ -89,6 +90,7 @@ impl MessageEvent {
         for chosen in PassedHeader::with_tracing(&input.headers) {
             attributes.extend(header(&chosen)?.map(|value| (chosen.attribute(), value)));
         }
+        TraceParent::remove_invalid(attributes);
         self.thread = thread_of(&self.content);
         match event.header(SENDER_HEADER) == Some(host.ledger().id().to_string()) {
             true => Err(format!(

@@ -82,6 +82,25 @@ fn a_flow_links_to_the_trace_of_its_caller() {
 }
 
 #[test]
+fn an_invalid_or_doubled_traceparent_is_not_passed_on() {
+    let server = NatsServer::start("");
+    let desk = desk(
+        &server,
+        "[nats.in.open]\nsubject = 'shop'\ntopic = 'a.do'\n[nats.out.done]\ntopic = 'a.out'\nsubject = 'done'",
+    );
+    let _up = desk.up();
+    let (mut done, mut client) = (listener(&server, "done"), server.client());
+    for headers in [
+        [("traceparent", "nonsense"), ("tracestate", "a=b")],
+        [("traceparent", TRACE), ("traceparent", TRACE)],
+    ] {
+        client.publish_with(&headers, "shop", REPORT);
+        let sent = done.message().headers;
+        assert!(!sent.contains("trace"), "{sent}");
+    }
+}
+
+#[test]
 fn chosen_headers_pass_and_only_a_section_lets_a_message_name_a_user() {
     let server = NatsServer::start("");
     let desk = desk(
