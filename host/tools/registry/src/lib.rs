@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Formatter};
 use std::net::IpAddr;
 use std::str::FromStr;
+use std::time::Duration;
 use thiserror::Error;
 use wit_parser::decoding::{DecodedWasm, decode};
 
@@ -29,6 +30,8 @@ const CONFIG_TYPE: &str = "application/vnd.wasm.config.v0+json";
 const LAYER_TYPE: &str = "application/wasm";
 /// The largest component that a host loads.
 const COMPONENT_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// The longest time for which a download waits for the next bytes.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// The first bytes of each component.
 const COMPONENT_START: &[u8] = b"\0asm\x0d\0\x01\0";
 /// The annotation with the manifest's section.
@@ -206,7 +209,7 @@ pub async fn push(
     let annotations = BTreeMap::from([(SECTION.to_owned(), section.to_owned())]);
     let mut manifest = OciImageManifest::build(&layers, &config, Some(annotations));
     manifest.media_type = Some(MANIFEST_TYPE.to_owned());
-    let (client, auth) = connect(address, "pull,push").await?;
+    let (client, auth) = connect(address, "pull,push", None).await?;
     let pushed = client
         .push(&address.0, &layers, config, &auth, Some(manifest))
         .await;
@@ -223,7 +226,7 @@ pub async fn pull(
     address: &PackageAddress,
     expected: Option<Digest>,
 ) -> Result<Package, RegistryError> {
-    let (client, auth) = connect(address, "pull").await?;
+    let (client, auth) = connect(address, "pull", Some(SILENCE_MAX)).await?;
     let pulled = client.pull_image_manifest(&address.0, &auth).await;
     let (mut manifest, digest) = pulled.map_err(|error| failed(address, error))?;
     let layer = manifest
@@ -277,9 +280,12 @@ fn failed(
 }
 
 /// A client for the registry, and the credentials that `docker login` stored for it. They are valid for `actions`.
+///
+/// An upload needs no `read_timeout`, because the time of sending would count against it.
 async fn connect(
     address: &PackageAddress,
     actions: &str,
+    read_timeout: Option<Duration>,
 ) -> Result<(Client, RegistryAuth), RegistryError> {
     let registry = address.0.resolve_registry();
     let protocol = if is_on_this_machine(registry) {
@@ -297,6 +303,8 @@ async fn connect(
         extra_root_certificates: roots.collect(),
         https_proxy: proxy.map(|proxy| proxy.address.clone()),
         no_proxy: proxy.map(|proxy| proxy.except.clone()),
+        connect_timeout: Some(SILENCE_MAX),
+        read_timeout,
         ..ClientConfig::default()
     });
     // Programs store the credentials of this registry under its old address.
