@@ -112,7 +112,8 @@ pub(crate) struct Files(PathBuf);
 
 impl Files {
     pub(crate) fn read(&self, path: &Path) -> std::io::Result<Vec<u8>> {
-        let bytes = std::fs::read(path).or_else(|_| std::fs::read(self.0.join(path)))?;
+        let bytes = manes_system::named_file::read(path)
+            .or_else(|_| manes_system::named_file::read(self.0.join(path)))?;
         Ok(bytes
             .strip_prefix("\u{feff}".as_bytes())
             .unwrap_or(&bytes)

@@ -48,7 +48,7 @@ impl AcceptedTools {
     pub fn read(folder: &Path) -> Result<Self, String> {
         let path = Self::path(folder);
         let at = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
-        match std::fs::read(&path) {
+        match manes_system::named_file::read_regular(&path) {
             Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| at(&error)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
             Err(error) => Err(at(&error)),

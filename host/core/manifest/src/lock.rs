@@ -45,7 +45,7 @@ impl ComponentLock {
     /// The file cannot be read, or its content is invalid.
     pub fn read(folder: &Path) -> Result<Self, ManifestError> {
         let path = folder.join(FILE);
-        let text = match std::fs::read_to_string(&path) {
+        let text = match crate::text_file::read(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Self::default()),
             Err(source) => return Err(ManifestError::Read { path, source }),
@@ -74,7 +74,7 @@ impl LockedComponent {
     /// True if the downloaded file exists below the manifest's folder, and has the recorded digest.
     #[must_use]
     pub fn is_downloaded(&self, folder: &Path) -> bool {
-        let file = std::fs::read(folder.join(self.path()));
+        let file = manes_system::named_file::read_regular(folder.join(self.path()));
         file.is_ok_and(|bytes| Digest::of(&bytes) == self.component)
     }
 

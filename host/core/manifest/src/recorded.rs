@@ -59,7 +59,7 @@ impl Manifest {
         let mut digests = BTreeMap::new();
         let mut is_file = |path: &Path, component: &Digest| {
             let read = || {
-                std::fs::read(path)
+                manes_system::named_file::read_regular(path)
                     .ok()
                     .map(|bytes| component_digest(&bytes))
             };

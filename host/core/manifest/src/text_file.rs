@@ -1,33 +1,15 @@
 //! Text files as people save them: in UTF-8 or UTF-16, with or without a byte order mark, and with any line ends.
 
-use std::fs::File;
-use std::io::{self, ErrorKind, Read};
+use manes_system::named_file;
+use std::io::{self, ErrorKind};
 use std::path::Path;
-
-/// The size limit of a file for which no smaller one is known.
-pub const BYTES_MAX: u64 = 256 << 20;
 
 /// The text of a file, with Unix line ends.
 ///
 /// # Errors
-/// As [`read_bytes`] and [`decode`].
+/// As [`named_file::read`] and [`decode`].
 pub fn read(path: &Path) -> io::Result<String> {
-    Ok(decode(&read_bytes(File::open(path)?, BYTES_MAX)?)?.replace("\r\n", "\n"))
-}
-
-/// Reads to the end, and stops at the limit even if the source is a pipe.
-///
-/// # Errors
-/// The source cannot be read, or is too large.
-pub fn read_bytes(source: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    if source.take(bytes_max + 1).read_to_end(&mut bytes)? as u64 > bytes_max {
-        return Err(io::Error::new(
-            ErrorKind::FileTooLarge,
-            format!("it is larger than {} MiB", bytes_max >> 20),
-        ));
-    }
-    Ok(bytes)
+    Ok(decode(&named_file::read(path)?)?.replace("\r\n", "\n"))
 }
 
 /// The text in these bytes, without a byte order mark.

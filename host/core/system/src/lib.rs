@@ -7,6 +7,7 @@
 mod clock;
 pub mod disk;
 mod entropy;
+pub mod named_file;
 mod network;
 pub mod os;
 pub mod private;

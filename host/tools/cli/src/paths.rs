@@ -6,7 +6,6 @@ use anyhow::Context as _;
 use manes_cluster::{AddressError, SharedAddress};
 use manes_ledger::LedgerOptions;
 use manes_runtime::manifest::{Partition, text_file};
-use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -57,8 +56,7 @@ pub(crate) fn check_ledger_is_known(global: &Global) -> anyhow::Result<()> {
     if global.ledger.is_some() {
         return Ok(());
     }
-    let read = File::open(&global.manifest)
-        .and_then(|file| text_file::read_bytes(file, text_file::BYTES_MAX));
+    let read = manes_system::named_file::read(&global.manifest);
     let why = match read {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         Err(error) => error.to_string(),

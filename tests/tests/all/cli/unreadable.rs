@@ -247,3 +247,21 @@ fn a_workflow_passes_on_text_that_came_as_bytes() {
     manes(&desk, "run go").arg(emit.to_string()).ok();
     assert_eq!(shop.calls(), [r#"pay {"input":"A7"}"#]);
 }
+
+#[test]
+fn an_oversized_file_is_refused_unread_and_no_pipe_blocks_a_host() {
+    let desk = desk("");
+    let [large, pipe] = ["large.wasm", "pipe.wasm"].map(|name| desk.folder().join(name));
+    fs::File::create(&large).unwrap().set_len(3 << 30).unwrap();
+    Cmd::program("mkfifo").arg(&pipe).ok();
+    let _up = desk.up();
+    for (command, file, words) in [
+        ("inspect", &large, "larger than"),
+        ("replay", &large, "larger than"),
+        ("swap clerk", &large, "large"),
+        ("swap clerk", &pipe, "not a file"),
+    ] {
+        let ran = manes(&desk, command).arg(file).run();
+        assert!(ran.stderr.contains(words), "{command}: {}", ran.stderr);
+    }
+}

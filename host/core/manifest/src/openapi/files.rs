@@ -6,11 +6,11 @@ use crate::{Manifest, text_file};
 use manes_engine::provider::FolderLocation;
 use manes_format::ids::Digest;
 use manes_policy::grants::DirectoryAccess;
+use manes_system::named_file;
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value as Json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::fs::File;
 use std::path::{Component, Path, PathBuf};
 
 /// The field of the main file that gets the other files, by their paths.
@@ -190,10 +190,10 @@ impl<'a> PartReader<'a> {
             "it is not a file that ends with .json, .yaml, .yml or .md"
         } else if self.writable.iter().any(is_below) {
             "it is in a folder that is granted for writing"
-        } else if self.bytes + about.len() > text_file::BYTES_MAX {
+        } else if self.bytes + about.len() > named_file::BYTES_MAX {
             return Err(format!(
                 "the files would have more than {} MiB together",
-                text_file::BYTES_MAX >> 20
+                named_file::BYTES_MAX >> 20
             )
             .into());
         } else {
@@ -211,10 +211,7 @@ impl Manifest {
     pub fn api_files(&self, section: &OpenApiSection) -> Result<ApiFiles, Box<dyn Error>> {
         let mut bytes = match self.stored_file(&section.spec) {
             Some(text) => text.into(),
-            None => text_file::read_bytes(
-                File::open(self.resolve(&section.spec))?,
-                text_file::BYTES_MAX,
-            )?,
+            None => named_file::read(self.resolve(&section.spec))?,
         };
         let mut root = parse(&text_file::decode(&bytes)?)?;
         let main = normal(&section.spec);

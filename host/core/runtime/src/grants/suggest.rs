@@ -440,15 +440,16 @@ fn section(body: &DeploymentBody, mut grants: Grants, manifest: Option<&Manifest
     let other = PathBuf::from(format!("{name}.wasm"));
     let (files, note) = match (files, manifest) {
         (Some(files), Some(manifest)) => {
-            let note = match std::fs::read(manifest.resolve(files.component)) {
-                Ok(bytes) if component_digest(&bytes) == digest => String::new(),
-                // The flow ran this file together with the host's adapter.
-                Ok(_) if body.config.contains_key(WASI_SETTING) => String::new(),
-                Ok(_) => {
-                    format!("# The flow ran component {digest}; this file has changed since.\n")
-                }
-                Err(_) => format!("# The flow ran component {digest}; this file is missing.\n"),
-            };
+            let note =
+                match manes_system::named_file::read_regular(manifest.resolve(files.component)) {
+                    Ok(bytes) if component_digest(&bytes) == digest => String::new(),
+                    // The flow ran this file together with the host's adapter.
+                    Ok(_) if body.config.contains_key(WASI_SETTING) => String::new(),
+                    Ok(_) => {
+                        format!("# The flow ran component {digest}; this file has changed since.\n")
+                    }
+                    Err(_) => format!("# The flow ran component {digest}; this file is missing.\n"),
+                };
             (files, note)
         }
         _ => {

@@ -53,7 +53,7 @@ impl FileDigests {
         {
             return Some(then.digest);
         }
-        let digest = component_digest(&std::fs::read(path).ok()?);
+        let digest = component_digest(&manes_system::named_file::read_regular(path).ok()?);
         known.insert(
             path.to_owned(),
             FileDigest {

@@ -19,7 +19,6 @@ use manes_format::program::{self, component_digest};
 use manes_policy::grants::Catalog;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
-use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -113,7 +112,9 @@ impl<'a> ComponentSource<'a> {
         if let Some(bytes) = self.given {
             return Ok(bytes.to_vec());
         }
-        let read = |path: &Path| std::fs::read(path).map_err(|source| self.unread(source));
+        let read = |path: &Path| {
+            manes_system::named_file::read_regular(path).map_err(|source| self.unread(source))
+        };
         let bytes = read(self.path)?;
         Ok(match program::interpreter_of(&bytes) {
             Some(digest) => program::join(
@@ -157,7 +158,7 @@ impl<'a> ComponentSource<'a> {
             if let Some(bytes) = self.given {
                 return Ok((bytes.len() as u64, bytes.iter().take(8).copied().collect()));
             }
-            let mut file = File::open(self.path)?;
+            let mut file = manes_system::named_file::open_regular(self.path)?;
             let bytes = file.metadata()?.len();
             let mut head = Vec::new();
             file.by_ref().take(8).read_to_end(&mut head)?;

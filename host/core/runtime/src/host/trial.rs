@@ -110,7 +110,11 @@ pub(crate) async fn import(mut agent: Deployment, system: System) -> Trial {
 /// Says why the top level of an agent's program has to run for each event. Why it cannot run at all is left to the host.
 pub async fn slow_start(wasm: &WasmEngine, manifest: &Manifest, agent: &str) -> Option<String> {
     let (section, grants) = (manifest.agent_of(agent)?, manifest.grants(agent)?);
-    let component = deploy::load_agent(wasm, &std::fs::read(&section.component).ok()?).ok()?;
+    let component = deploy::load_agent(
+        wasm,
+        &manes_system::named_file::read_regular(&section.component).ok()?,
+    )
+    .ok()?;
     let limits = section.limits_for(component.bytes);
     let granted = manifest
         .granted_variables(&section.config, &grants.env)

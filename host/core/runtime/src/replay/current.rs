@@ -54,7 +54,7 @@ impl Project {
                 };
                 new.insert(deploy::load_agent(
                     wasm,
-                    &std::fs::read(&section.component).map_err(unread)?,
+                    &manes_system::named_file::read_regular(&section.component).map_err(unread)?,
                 )?)
             }
         };

@@ -1,7 +1,8 @@
 //! The certificate of the front door. A renewed one counts without a restart.
 
+use manes_system::named_file;
 use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,10 +33,13 @@ impl TlsFiles {
 
     fn read(&self) -> Result<TlsAcceptor, String> {
         let (certificate, key) = (self.certificate.display(), self.key.display());
-        let chain = CertificateDer::pem_file_iter(&self.certificate).and_then(Iterator::collect);
+        let read = |file: &PathBuf| named_file::read(file).map_err(pem::Error::Io);
+        let chain = read(&self.certificate)
+            .and_then(|text| CertificateDer::pem_slice_iter(&text).collect::<Result<Vec<_>, _>>());
         let chain =
             chain.map_err(|error| format!("cannot read the certificate {certificate}: {error}"))?;
-        let private = PrivateKeyDer::from_pem_file(&self.key)
+        let private = read(&self.key)
+            .and_then(|text| PrivateKeyDer::from_pem_slice(&text))
             .map_err(|error| format!("cannot read the key {key}: {error}"))?;
         let config = ServerConfig::builder_with_provider(manes_tls::algorithms())
             .with_safe_default_protocol_versions()

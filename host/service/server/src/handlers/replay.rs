@@ -8,7 +8,6 @@ use axum::extract::{Path as UrlPath, State};
 use manes_api::{
     ApiError, ErrorCode, PolicyReply, PolicyRequest, ReplayReply, ReplayRequest, SuggestedGrants,
 };
-use manes_engine::sandbox::engine::COMPONENT_BYTES_MAX;
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_ledger::Ledger;
 use manes_ledger::records::Records;
@@ -19,11 +18,7 @@ use manes_runtime::ids::{gather, select_attempts};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query::NamedId;
 use manes_runtime::replay::{Replayer, replay_attempts};
-use manes_system::System;
-use rustix::fs::OFlags;
-use std::fs::File;
-use std::io::{self, Read as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use manes_system::{System, named_file};
 use std::path::Path;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -95,19 +90,7 @@ pub fn read_component(path: &Path, attempts: &[&AttemptRecord]) -> Result<Vec<u8
     if !path.is_absolute() {
         return Err(refused("the path is not absolute"));
     }
-    let read = || -> io::Result<Vec<u8>> {
-        // A pipe would block this thread.
-        let flags = OFlags::NONBLOCK.bits().cast_signed();
-        let file = File::options().read(true).custom_flags(flags).open(path)?;
-        if !file.metadata()?.is_file() {
-            return Err(io::Error::other("it is not a file"));
-        }
-        let mut bytes = Vec::new();
-        file.take(COMPONENT_BYTES_MAX as u64 + 1)
-            .read_to_end(&mut bytes)?;
-        Ok(bytes)
-    };
-    read().map_err(|error| refused(&error.to_string()))
+    named_file::read_regular(path).map_err(|error| refused(&error.to_string()))
 }
 
 /// Finds the calls of a flow that another manifest would deny.

@@ -83,8 +83,8 @@ pub(super) async fn send(host: &HostClient, manifest: &Manifest) -> anyhow::Resu
             continue;
         }
         let path = manifest.resolve(files.component);
-        let bytes =
-            std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        let bytes = manes_system::named_file::read_regular(&path)
+            .with_context(|| format!("cannot read {}", path.display()))?;
         // A program comes after its interpreter, and its digest names both.
         for artifact in program::artifacts(&bytes) {
             let digest = upload(host, &artifact).await?;

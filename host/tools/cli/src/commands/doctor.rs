@@ -305,7 +305,8 @@ fn capabilities(global: &Global) -> Option<Vec<DoctorCheck>> {
     let (wasm, mut components) = (context::small_wasm().ok()?, BTreeMap::new());
     let mut checks = Vec::new();
     for files in needed {
-        let Ok(bytes) = std::fs::read(manifest.resolve(files.component)) else {
+        let Ok(bytes) = manes_system::named_file::read_regular(manifest.resolve(files.component))
+        else {
             continue;
         };
         let loaded = match CompiledComponent::new(&wasm, &bytes) {

@@ -92,7 +92,11 @@ pub(super) fn read(
     ledger: Option<&LedgerId>,
     checkpoints: Vec<Vec<u8>>,
 ) -> anyhow::Result<ProvenFlow> {
-    let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let bytes = std::fs::File::open(path)
+        .and_then(|file| {
+            manes_system::named_file::read_opened(file, manes_verify::limits::RECEIPT_BYTES_MAX)
+        })
+        .with_context(|| format!("cannot read {}", path.display()))?;
     flow::check(bytes, ledger, checkpoints).map_err(|error| {
         let message = format!("not verified: {}: {error}", path.display());
         coded(CommandExit::Unverified, message)

@@ -10,7 +10,7 @@ use manes_runtime::host::inspect::{Inspection, InterfaceView, inspect as look};
 /// Inspects the component.
 pub(crate) async fn inspect(global: &Global, args: InspectArgs) -> anyhow::Result<CommandExit> {
     let file = args.file.display().to_string();
-    let bytes = std::fs::read(&args.file)
+    let bytes = manes_system::named_file::read(&args.file)
         .map_err(|error| usage(format!("failed to read {file}: {error}")))?;
     let stem = args
         .file

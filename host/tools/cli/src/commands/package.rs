@@ -34,8 +34,8 @@ pub(crate) async fn push(global: &Global, args: PushArgs) -> anyhow::Result<Comm
         ))
     })?;
     let path = manifest.resolve(files.component);
-    let component =
-        std::fs::read(&path).with_context(|| format!("failed to read {}", path.display()))?;
+    let component = manes_system::named_file::read_regular(&path)
+        .with_context(|| format!("failed to read {}", path.display()))?;
     let digest = Digest::of(&component);
     let role = if files.is_agent {
         "agent"

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use manes_documents::{Document, Passage};
 use manes_engine::content::attached::{FILES_MIB_MAX, Reading};
 use manes_engine::content::pictures::Picture;
-use manes_runtime::manifest::text_file;
+use manes_system::named_file;
 use serde_json::json;
 use std::fs::File;
 use std::path::Path;
@@ -57,7 +57,7 @@ pub(crate) async fn passages(global: &Global, args: &PassagesArgs) -> Result<Com
 
 /// An attachment is a single passage.
 async fn attached(name: &str, file: File, program: &Path) -> Result<Document> {
-    let bytes = text_file::read_bytes(file, (FILES_MIB_MAX as u64) << 20)?;
+    let bytes = named_file::read_opened(file, (FILES_MIB_MAX as u64) << 20)?;
     anyhow::ensure!(!bytes.is_empty(), "it is empty");
     let file = Picture::new("application/octet-stream", STANDARD.encode(bytes)).with_name(name);
     let reading = match file.needs_reader() {

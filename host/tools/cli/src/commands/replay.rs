@@ -41,7 +41,7 @@ async fn replay_from(
     let other_component =
         match &args.component {
             Some(path) => {
-                let bytes = std::fs::read(path);
+                let bytes = manes_system::named_file::read(path);
                 Some(bytes.map_err(|error| {
                     usage(format!("failed to read {}: {error}", path.display()))
                 })?)

@@ -46,7 +46,7 @@ pub(super) async fn replay(
         let missing = || usage(format!("the manifest defines no capability {name}"));
         let file = manifest.capability_of(name).ok_or_else(missing)?.component;
         build::refresh_agents(&manifest, &[name]).await?;
-        let bytes = std::fs::read(&file);
+        let bytes = manes_system::named_file::read_regular(&file);
         component = Some(bytes.with_context(|| format!("cannot read {}", file.display()))?);
         replayer = replayer.with_current(manifest);
     }

@@ -5,6 +5,7 @@ use crate::output::print_note;
 use manes_api::{ApiError, ErrorCode};
 use manes_engine::limits::EVENT_BYTES_MAX;
 use manes_runtime::manifest::text_file;
+use manes_system::named_file;
 use std::fs::File;
 use std::io::{ErrorKind, stdin};
 use std::path::Path;
@@ -18,11 +19,11 @@ pub(super) fn read(argument: &str, content_type: &str) -> anyhow::Result<String>
     let (name, bytes) = match argument.strip_prefix('@') {
         Some(path) => (
             path,
-            File::open(path).and_then(|file| text_file::read_bytes(file, FILE_BYTES_MAX)),
+            File::open(path).and_then(|file| named_file::read_opened(file, FILE_BYTES_MAX)),
         ),
         None if argument == "-" => (
             "standard input",
-            text_file::read_bytes(stdin(), FILE_BYTES_MAX),
+            named_file::read_stream(stdin(), FILE_BYTES_MAX),
         ),
         None => {
             if Path::new(argument).is_file() {

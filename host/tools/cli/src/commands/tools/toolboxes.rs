@@ -36,7 +36,7 @@ pub(super) async fn list(
     let providers = Arc::new(host_providers(&wasm));
     for (name, section) in wanted {
         let path = manifest.resolve(&section.component);
-        let bytes = std::fs::read(&path)
+        let bytes = manes_system::named_file::read_regular(&path)
             .map_err(|error| usage(format!("failed to read {}: {error}", path.display())))?;
         let component = CompiledComponent::new(&wasm, &bytes)?;
         catalog::add_interfaces(interfaces, name, &component.exports);

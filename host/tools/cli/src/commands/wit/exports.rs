@@ -9,7 +9,7 @@ use wit_parser::{InterfaceId, Resolve, WorldItem};
 /// The interfaces of a component that other components can be granted.
 pub(super) fn exported(args: &WitAddArgs) -> anyhow::Result<(Resolve, Vec<InterfaceId>)> {
     let file = args.file.display();
-    let bytes = std::fs::read(&args.file)
+    let bytes = manes_system::named_file::read(&args.file)
         .map_err(|error| usage(format!("failed to read {file}: {error}")))?;
     if args.file.extension().is_some_and(|ending| ending == "wit") {
         return declared(&args.file, &String::from_utf8_lossy(&bytes));

@@ -27,7 +27,7 @@ pub(super) fn own_files(folder: &Path) -> anyhow::Result<Vec<String>> {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "wit") && !path.ends_with(IMPORTS)
         {
-            let text = std::fs::read_to_string(&path);
+            let text = manes_runtime::manifest::text_file::read(&path);
             texts.push(text.with_context(|| format!("failed to read {}", path.display()))?);
         }
     }
