@@ -21,7 +21,7 @@ use crate::snapshot;
 use crate::store::BlockStore;
 use manes_format::block::{Block, BlockHeader};
 use manes_format::ids::{Digest, PublicKey};
-use manes_format::record::{Envelope, Record};
+use manes_format::record::{Envelope, Record, RecordKind};
 use manes_format::segment;
 use manes_system::Clock;
 use manes_system::disk::DiskLock;
@@ -198,7 +198,7 @@ impl LedgerWriter {
                     let last = batch.records.last()?.decoded()?;
                     Some((
                         batch.records.first()?.decoded()?.flow?,
-                        last.kind() == manes_format::record::RecordKind::End,
+                        last.kind() == RecordKind::End,
                     ))
                 });
                 self.pace.begin_block(self.clock.monotonic_ns(), flows);
@@ -586,6 +586,10 @@ impl LedgerWriter {
             .tail
             .write(&frame, header.first)
             .map_err(|error| self.failed(error))?;
+        // The server of the log may confirm a block before its own sync. After a power cut, this copy then restores it.
+        if self.log.is_some() && envelopes.clone().into_iter().any(announces_outside_write) {
+            self.tail.sync().map_err(|error| self.failed(error))?;
+        }
         // The block is durable. Readers see it before the sender of the batch gets an answer.
         self.store.push(place, hash, envelopes);
         self.bytes_since_snapshot += bytes.len() as u64;
@@ -712,6 +716,10 @@ impl LedgerWriter {
         }
         Ok(())
     }
+}
+
+fn announces_outside_write(envelope: &Envelope) -> bool {
+    envelope.kind() == RecordKind::Intent && envelope.is_write()
 }
 
 /// Size of a batch in a frame. Fails if the batch is empty or too large.

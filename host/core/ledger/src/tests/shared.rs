@@ -1,5 +1,6 @@
 //! A ledger that several hosts share: the suite on the host that leads, and the copies of the others.
 
+use super::fault_disk::{FaultDisk, Op};
 use super::{Place, quiet};
 use crate::api::{KeyChange, Ledger};
 use crate::conformance::{TestedLedger, conformance, record};
@@ -12,7 +13,7 @@ use crate::records::Records as _;
 use crate::shared_log::{NextBlock, PendingCut, SharedLog};
 use crate::{SharedLogError, StoredBlocks};
 use manes_format::ids::{Digest, PublicKey};
-use manes_format::record::RecordKind;
+use manes_format::record::{Envelope, Record, RecordKind};
 use manes_format::verify::KEY_ENROLLED;
 use manes_system::System;
 use manes_system::disk::RealDisk;
@@ -304,4 +305,50 @@ fn two_hosts_that_create_a_ledger_end_with_the_same_one() {
     let refused = LedgerCopy::create(&second.folder, &second.home, system, &quiet(), late);
     assert!(refused.is_err());
     assert_eq!(log.copy(&second).id(), ledger.id());
+}
+
+#[tokio::test]
+async fn a_leader_syncs_its_copy_only_before_an_outside_write() {
+    let (place, disk) = (Place::new(), FaultDisk::new());
+    let options = LedgerOptions {
+        disk: Arc::new(disk.clone()),
+        ..quiet()
+    };
+    let log = Arc::<MemoryLog>::default().host();
+    let ledger =
+        LedgerCopy::create(&place.folder, &place.home, System::real(), &options, log).unwrap();
+    super::derived::fill(&ledger, 0..1).await;
+    let entries = crate::conformance::all(&ledger);
+    let is_start = |entry: &&crate::api::Entry| entry.envelope.kind() == RecordKind::Start;
+    // Its attempt has ended, so the intents need another one.
+    let ended = &entries.iter().find(is_start).unwrap().envelope;
+    let again = Envelope {
+        cause: ended.cause,
+        flow: ended.flow,
+        activation: ended.activation,
+        deployment: ended.deployment,
+        ..Envelope::new(RecordKind::Start, 1)
+    };
+    let start = Record::new(again, None, true);
+    ledger.append(vec![start.clone()]).await.unwrap();
+    for (function, effect, syncs) in [
+        ("shop:orders/orders#list", 1, false),
+        ("shop:orders/orders#pay", 2, true),
+    ] {
+        let intent = Envelope {
+            flow: ended.flow,
+            activation: ended.activation,
+            cause: Some(start.leaf()),
+            function: Some(function.to_owned()),
+            effect: Some(effect),
+            ..Envelope::new(RecordKind::Intent, 1)
+        };
+        disk.arm(|_, _, _| None);
+        ledger
+            .append(vec![Record::new(intent, None, true)])
+            .await
+            .unwrap();
+        let sync = (Op::SyncData, place.segment(0));
+        assert_eq!(disk.done().contains(&sync), syncs, "{function}");
+    }
 }
