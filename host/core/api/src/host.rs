@@ -23,6 +23,9 @@ pub struct HostView {
     /// The number of partitions in its service.
     #[serde(default = "undivided")]
     pub partitions: u32,
+    /// True while it cannot write its ledger, for example because the disk is full.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stuck: bool,
 }
 
 const fn undivided() -> u32 {

@@ -254,7 +254,7 @@ pub trait Ledger: RecordSink {
         false
     }
 
-    /// True while records cannot become durable: a batch waits for room on the disk, or the log that
+    /// True while records cannot become durable: the disk has no room for a batch, or the log that
     /// several hosts share is not available.
     fn is_stuck(&self) -> bool;
 

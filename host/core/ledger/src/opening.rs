@@ -648,6 +648,7 @@ impl LedgerOpener {
         LedgerWriter {
             clock: self.system.clock,
             waiting: VecDeque::new(),
+            refused_bytes: None,
             room_checked_ns: 0,
             log_checked_ns: 0,
             unconfirmed: Vec::new(),

@@ -118,6 +118,8 @@ pub(super) struct LedgerWriter {
     pub(super) packs: bool,
     /// Batches that wait for room, in order.
     pub(super) waiting: VecDeque<PendingBatch>,
+    /// The size of the largest batch that was refused, until the disk has room for such a one.
+    pub(super) refused_bytes: Option<u64>,
     /// When the disk was last checked for room, on the monotonic clock.
     pub(super) room_checked_ns: u64,
     /// When the shared log was last checked, on the monotonic clock.
@@ -297,7 +299,9 @@ impl LedgerWriter {
             .check()
             .ok()
             .and_then(|()| self.heads.due_in(&self.chain));
-        let room = (!self.waiting.is_empty()).then(|| self.rest(ROOM_EVERY, self.room_checked_ns));
+        let room = self
+            .lacks_room()
+            .then(|| self.rest(ROOM_EVERY, self.room_checked_ns));
         let check_every = match self.unconfirmed.is_empty() {
             true => CHECK_LOG_EVERY,
             false => CONFIRM_LEAD_EVERY,
@@ -327,7 +331,7 @@ impl LedgerWriter {
         if !self.frees_when_quiet {
             self.store.free_memory();
         }
-        if !self.waiting.is_empty() {
+        if self.lacks_room() {
             self.commit(Vec::new());
         }
         self.close_if_failed();
@@ -408,19 +412,35 @@ impl LedgerWriter {
                     .for_each(|batch| queue.push_front(batch));
             }
         }
-        self.report_full(full.as_ref().filter(|_| !self.waiting.is_empty()));
+        let full = full.or_else(|| self.check_room());
+        self.report_full(full.as_ref());
+    }
+
+    fn lacks_room(&self) -> bool {
+        !self.waiting.is_empty() || self.refused_bytes.is_some()
+    }
+
+    /// The error that a refused batch would get again. A host that is not ready gets no further events that could show this.
+    fn check_room(&mut self) -> Option<LedgerError> {
+        let bytes = self.refused_bytes.take()?;
+        self.store.health.check().ok()?;
+        let error = self.tail.reserve(bytes).err()?;
+        self.refused_bytes = Some(bytes);
+        Some(self.failed(error))
     }
 
     fn queue_or_refuse(&mut self, batch: PendingBatch, error: &LedgerError) {
         if batch.waits {
             self.waiting.push_back(batch);
         } else {
+            let bytes = frame_bytes_max(&batch.records);
+            self.refused_bytes = self.refused_bytes.max(Some(bytes));
             self.finish_without_positions(1);
             batch.answer(Err(error.clone()));
         }
     }
 
-    /// Stores whether a batch waits for room, and logs when this changes.
+    /// Stores whether the disk lacks room, and logs when this changes.
     fn report_full(&self, error: Option<&LedgerError>) {
         match (
             error,
@@ -616,9 +636,9 @@ impl LedgerWriter {
         self.log_checked_ns = self.clock.monotonic_ns();
         let is_closing = self.store.closing.load(Ordering::Relaxed);
         let mut leads = false;
-        // A batch that waits for room on the disk also makes the ledger stuck.
+        // A lack of room on the disk also makes the ledger stuck.
         if let Some(shared) = &self.log
-            && self.waiting.is_empty()
+            && !self.lacks_room()
             && !is_closing
             && self.store.health.check().is_ok()
         {

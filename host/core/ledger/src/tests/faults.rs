@@ -146,6 +146,24 @@ async fn a_full_disk_refuses_and_goes_on_when_there_is_room() {
     assert_eq!(*place.open().unwrap().durable().borrow(), records);
 }
 
+async fn until_stuck(ledger: &dyn Ledger, is_stuck: bool) {
+    while ledger.is_stuck() != is_stuck {
+        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_makes_a_ledger_stuck_until_there_is_room() {
+    let (place, disk) = (Place::new(), FaultDisk::new());
+    let ledger = place.open_with(on(&disk)).unwrap();
+    disk.arm(|_, op, _| (op == Op::Preallocate).then_some(ErrorKind::StorageFull));
+    let refused = ledger.append(vec![record(0, &[1; 100_000])]).await;
+    assert!(matches!(refused, Err(LedgerError::NoSpace { .. })));
+    until_stuck(&ledger, true).await;
+    disk.arm(|_, _, _| None);
+    until_stuck(&ledger, false).await;
+}
+
 #[tokio::test]
 async fn a_head_that_finds_no_room_does_not_stop_appends() {
     let place = Place::new();

@@ -22,6 +22,7 @@ pub(crate) async fn show(State(state): State<HostState>, client: Principal) -> J
     Json(HostView {
         partition: own.number,
         partitions: own.count,
+        stuck: ledger.is_stuck(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         ledger: ledger.id(),
         records: *ledger.durable().borrow(),

@@ -551,7 +551,14 @@ fn witnesses(global: &Global) -> Vec<DoctorCheck> {
 
 async fn host(global: &Global) -> DoctorCheck {
     match HostClient::running(global, Changing::Nothing).await {
-        Ok(Some(_)) => DoctorCheck::good("running host", "yes".into()),
+        Ok(Some(_)) => match Box::pin(HostClient::find(global)).await {
+            Ok(Some((_, host))) if host.stuck => DoctorCheck::bad(
+                "running host",
+                "it cannot write its ledger, so it takes no events",
+                "its log gives the reason; on a full disk, free some space or run `manes compact --older-than 30d`",
+            ),
+            _ => DoctorCheck::good("running host", "yes".into()),
+        },
         Ok(None) => DoctorCheck::open(
             "running host",
             "none",
