@@ -61,6 +61,9 @@ impl LedgerWriter {
     /// Begins a new segment, if this one is the last.
     pub(super) fn end_segment(&mut self, segment: u32) -> Result<(), LedgerError> {
         self.store.health.check()?;
+        self.tail
+            .restore_spare_room()
+            .map_err(|error| self.failed(error))?;
         match self.tail.end().0 == segment {
             true => self.tail.end_segment().map_err(|error| self.failed(error)),
             false => Ok(()),

@@ -8,6 +8,8 @@
 //!
 //! In the copy of a shared ledger, several blocks share one sync, because the log still has them. A
 //! power cut can destroy any block after the last sync.
+//!
+//! An erasure writes a segment again before it frees space. So ordinary blocks leave room for one segment free, the *spare room*.
 
 use crate::files::LedgerFiles;
 use crate::health::is_full;
@@ -62,6 +64,14 @@ impl SegmentError {
     }
 }
 
+/// What a block may do with the spare room.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Spare {
+    Kept,
+    /// For the ledger's own records, which an erasure and the start before it need.
+    Usable,
+}
+
 /// The last segment, open for writing.
 #[derive(Debug)]
 pub(super) struct OpenSegment {
@@ -95,6 +105,7 @@ impl OpenSegment {
         segment_bytes: u64,
         is_copy: bool,
     ) -> Result<Self, SegmentError> {
+        let segment_bytes = fit_to_disk(&files, segment_bytes);
         let file = begin(&files, number, segment_bytes)?;
         Ok(Self {
             files,
@@ -131,6 +142,7 @@ impl OpenSegment {
             // The head is torn: a process died while it created the segment.
             return Self::create(files, number, segment_bytes, is_copy);
         }
+        let segment_bytes = fit_to_disk(&files, segment_bytes);
         let path = files.segment(number);
         let failed = |error| SegmentError::Failed(path.clone(), error);
         let file = files.disk.open(&path, OpenMode::Write).map_err(failed)?;
@@ -170,11 +182,16 @@ impl OpenSegment {
     /// Reserves disk space for a frame of at most `bytes`. Begins the next segment if this one is
     /// full.
     pub(super) fn reserve(&mut self, bytes: u64) -> Result<(), SegmentError> {
+        self.reserve_with(bytes, Spare::Kept)
+    }
+
+    /// Like [`OpenSegment::reserve`], and says whether the frame may use the spare room.
+    pub(super) fn reserve_with(&mut self, bytes: u64, spare: Spare) -> Result<(), SegmentError> {
         if self.at + bytes > self.room {
             if self.at > HEAD_BYTES && self.at + bytes > self.segment_bytes {
-                self.begin_next_segment(bytes)?;
+                self.begin_next_segment(bytes, spare)?;
             } else {
-                self.allocate(bytes)?;
+                self.allocate(bytes, spare)?;
             }
         }
         if self.at + bytes > self.zeroed && bytes <= ZEROED_FRAME_BYTES_MAX {
@@ -188,16 +205,41 @@ impl OpenSegment {
     /// much reserved space.
     pub(super) fn end_segment(&mut self) -> Result<(), SegmentError> {
         if self.at > HEAD_BYTES {
-            self.begin_next_segment(self.reserved_left())
+            self.begin_next_segment(self.reserved_left(), Spare::Usable)
         } else {
             Ok(())
         }
     }
 
-    fn allocate(&mut self, bytes: u64) -> Result<(), SegmentError> {
-        // Happens after opening, or for a block that is larger than a segment. The sync of the
+    /// The free bytes of the disk beyond the spare room. That also has a margin for small files.
+    fn available(&self) -> u64 {
+        let spare = self.segment_bytes + self.segment_bytes / 16;
+        let space = self.files.disk.space(&self.files.segments());
+        space.map_or(u64::MAX, |space| space.free.saturating_sub(spare))
+    }
+
+    /// Gives up the reserved space if something else has taken from the spare room. No record may count on that space.
+    pub(super) fn restore_spare_room(&mut self) -> Result<(), SegmentError> {
+        if self.available() > 0 {
+            return Ok(());
+        }
+        self.zeroed = self.at;
+        self.finish()
+    }
+
+    /// The length for a segment that has `length` bytes and needs `needed`: its full size, or what the disk allows.
+    fn next_length(&self, length: u64, needed: u64, spare: Spare) -> Result<u64, SegmentError> {
+        let allowed = length.saturating_add(self.available());
+        if allowed < needed && spare == Spare::Kept {
+            return Err(SegmentError::Full(self.files.segments()));
+        }
+        Ok(self.segment_bytes.min(allowed).max(needed))
+    }
+
+    fn allocate(&mut self, bytes: u64, spare: Spare) -> Result<(), SegmentError> {
+        // Happens after opening, on a nearly full disk, or for a block that is larger than a segment. The sync of the
         // block covers it.
-        let length = self.segment_bytes.max(self.at + bytes);
+        let length = self.next_length(self.room, self.at + bytes, spare)?;
         let path = self.files.segment(self.number);
         self.file
             .preallocate(length)
@@ -217,9 +259,9 @@ impl OpenSegment {
         Ok(())
     }
 
-    fn begin_next_segment(&mut self, bytes: u64) -> Result<(), SegmentError> {
+    fn begin_next_segment(&mut self, bytes: u64, spare: Spare) -> Result<(), SegmentError> {
         self.sync()?;
-        let room = self.segment_bytes.max(HEAD_BYTES + bytes);
+        let room = self.next_length(0, HEAD_BYTES + bytes, spare)?;
         let number = self.number + 1;
         let next = begin(&self.files, number, room)?;
         let old = std::mem::replace(&mut self.file, next);
@@ -309,6 +351,12 @@ impl OpenSegment {
         self.room = self.at;
         self.file.truncate(self.at).map_err(failed)
     }
+}
+
+/// On a small disk, segments are smaller, so that the spare room takes about a quarter of it.
+fn fit_to_disk(files: &LedgerFiles, segment_bytes: u64) -> u64 {
+    let space = files.disk.space(&files.segments());
+    space.map_or(segment_bytes, |space| segment_bytes.min(space.total / 4))
 }
 
 /// Replaces a range of the file by its own content, so that the next sync writes it to the disk.

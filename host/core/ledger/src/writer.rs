@@ -13,7 +13,7 @@ use crate::chain::{BlockSealer, SealedBlock, frame_bytes_max, record_bytes};
 use crate::checkpoints::CheckpointSigner;
 use crate::decoded::DecodedBlock;
 use crate::error::{LedgerError, SharedLogError};
-use crate::open_segment::{OpenSegment, SegmentError};
+use crate::open_segment::{OpenSegment, SegmentError, Spare};
 use crate::pace::BlockPace;
 use crate::positions::OrderedBatch;
 use crate::shared_log::{CommittedLog, NextBlock, PendingCut};
@@ -447,7 +447,9 @@ impl LedgerWriter {
             self.store.stuck.swap(error.is_some(), Ordering::Relaxed),
         ) {
             (Some(error), false) => {
-                tracing::error!("{error}; running work waits for room, new events are refused");
+                tracing::error!(
+                    "{error}; running work waits for room, new events are refused, and `manes compact` can free some"
+                );
             }
             (None, true) if self.store.health.check().is_ok() => {
                 tracing::warn!("the disk has room again; the host continues");
@@ -696,7 +698,7 @@ impl LedgerWriter {
     pub(super) fn write_block(&mut self, records: Vec<Record>) -> Result<Appended, LedgerError> {
         // Reserve space before sealing, so that a full disk leaves the chain unchanged.
         self.tail
-            .reserve(frame_bytes_max(&records))
+            .reserve_with(frame_bytes_max(&records), Spare::Usable)
             .map_err(|error| self.failed(error))?;
         let sealed = self.chain.seal(records);
         self.write_sealed(sealed.map_err(|wrong| self.store.health.refused(&wrong))?)

@@ -319,3 +319,20 @@ fn again(origin: &Place, disk: &FaultDisk) -> (Place, EmbeddedLedger) {
     let ledger = place.open_with(options(disk)).unwrap();
     (place, ledger)
 }
+
+#[tokio::test]
+async fn a_ledger_that_has_filled_its_disk_can_erase_and_go_on() {
+    use manes_system::disk::Disk as _;
+    let (place, mut disk) = (Place::new(), FaultDisk::new());
+    disk.total = Some(400_000);
+    let ledger = place.open_with(options(&disk)).unwrap();
+    fill(&ledger, 0..40).await;
+    let append = || ledger.append(vec![crate::conformance::record(0, &[1; 500])]);
+    while append().await.is_ok() {}
+    let free = disk.space(&place.folder.join("segments")).unwrap().free;
+    assert!((20_000..26_000).contains(&free), "{free}");
+    for segment in 0..3 {
+        assert!(ledger.erase(whole(&ledger, segment)).await.unwrap().bodies > 0);
+    }
+    append().await.unwrap();
+}

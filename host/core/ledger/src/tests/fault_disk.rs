@@ -2,7 +2,7 @@
 //!
 //! It ignores syncs: a test process never loses power, so syncing would only take time.
 
-use manes_system::disk::{Disk, DiskFile, DiskLock, OpenMode, RealDisk};
+use manes_system::disk::{Disk, DiskFile, DiskLock, DiskSpace, OpenMode, RealDisk};
 use parking_lot::Mutex;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -30,6 +30,8 @@ type Rule = Box<dyn FnMut(usize, Op, &Path) -> Option<io::ErrorKind> + Send>;
 #[derive(Clone)]
 pub(super) struct FaultDisk {
     state: Arc<Mutex<State>>,
+    /// The size that it reports, of which only the segments take a part. It does not enforce it.
+    pub(super) total: Option<u64>,
 }
 
 struct State {
@@ -53,6 +55,7 @@ impl FaultDisk {
                 rule: Box::new(|_, _, _| None),
                 read: 0,
             })),
+            total: None,
         }
     }
 
@@ -95,6 +98,18 @@ struct FaultFile {
 }
 
 impl Disk for FaultDisk {
+    fn space(&self, folder: &Path) -> Option<DiskSpace> {
+        let total = self.total?;
+        let files = std::fs::read_dir(folder).ok()?.flatten();
+        let used: u64 = files
+            .flat_map(|file| file.metadata())
+            .map(|file| file.len())
+            .sum();
+        Some(DiskSpace {
+            total,
+            free: total.saturating_sub(used),
+        })
+    }
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         self.ask(Op::CreateDir, path)?;
         RealDisk.create_dir(path)

@@ -38,11 +38,23 @@ pub enum OpenMode {
 /// A lock that is held until this value is dropped.
 pub trait DiskLock: Send + Sync + Debug {}
 
+/// The bytes of a file system.
+#[derive(Debug, Clone, Copy)]
+pub struct DiskSpace {
+    pub total: u64,
+    pub free: u64,
+}
+
 /// Operations on directories and file names.
 pub trait Disk: Send + Sync + Debug + 'static {
     /// True if its paths are those of the operating system.
     fn is_real(&self) -> bool {
         false
+    }
+
+    /// The space of the file system with this folder, if it is known.
+    fn space(&self, _folder: &Path) -> Option<DiskSpace> {
+        None
     }
 
     /// Creates one directory that only its owner can enter. Its parent must exist.
@@ -231,6 +243,15 @@ pub fn is_out_of_descriptors(error: &io::Error) -> bool {
 impl Disk for RealDisk {
     fn is_real(&self) -> bool {
         true
+    }
+
+    fn space(&self, folder: &Path) -> Option<DiskSpace> {
+        let found = rustix::fs::statvfs(folder).ok()?;
+        let space = DiskSpace {
+            total: found.f_blocks.saturating_mul(found.f_frsize),
+            free: found.f_bavail.saturating_mul(found.f_frsize),
+        };
+        (space.total > 0).then_some(space)
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
