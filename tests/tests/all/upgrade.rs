@@ -50,6 +50,16 @@ impl Release {
         copy(&golden(version), desk.folder());
         let store = desk.folder().join("jetstream");
         let server = store.exists().then(|| NatsServer::with_store(&store));
+        // That release compressed its logs, and this is the step that the changelog asks for.
+        let compressed: &[&str] = match version {
+            "0.5.0-shared" => &["MANES_orders"],
+            "0.5.0-partitions" => &["MANES_orders", "MANES_orders~1"],
+            _ => &[],
+        };
+        for stream in compressed {
+            let none = serde_json::json!({ "compression": "none" });
+            crate::shared::settings::edit(server.as_ref().expect("a server"), stream, &none);
+        }
         let ledger = match server {
             Some(_) => desk.home().join("copies/orders"),
             None => desk.ledger(),

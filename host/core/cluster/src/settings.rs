@@ -102,6 +102,10 @@ pub(crate) fn check_keeps_records(found: &Config) -> Result<(), UnfitStream> {
         "its max_msg_size is below 600 KB, so one large record would stop all others"
     } else if found.subject_transform.is_some() {
         "its subject_transform can store records where no host finds them"
+    } else if found.persist_mode == Some(PersistenceMode::Async) {
+        "its persist_mode is `async`, so a crash of the server can lose confirmed records"
+    } else if found.compression == Some(Compression::S2) {
+        "it has compression, with which NATS can damage its files and lose confirmed records; set `--compression none`, and see \"Compression\" in docs/reference/cluster.md"
     } else {
         return Ok(());
     };
@@ -137,10 +141,6 @@ pub(crate) fn leak(found: &Config) -> Option<String> {
 pub(crate) fn weaknesses(found: &Config, server: &async_nats::ServerInfo) -> Vec<String> {
     let all = [
         (
-            found.persist_mode == Some(PersistenceMode::Async),
-            "has the persist_mode `async`, so a crash of the server can lose confirmed records",
-        ),
-        (
             server.cluster.is_some() && found.num_replicas < REPLICAS,
             "has fewer than three replicas, so the loss of one server can stop the ledger or lose records",
         ),
@@ -151,10 +151,6 @@ pub(crate) fn weaknesses(found: &Config, server: &async_nats::ServerInfo) -> Vec
         (
             !found.deny_delete,
             "lacks deny_delete, so users of the server can delete single records",
-        ),
-        (
-            found.compression == Some(Compression::S2),
-            "has compression, with which NATS can damage its files and lose confirmed records; see \"Compression\" in docs/reference/cluster.md",
         ),
     ];
     let present = all.iter().filter(|(is_present, _)| *is_present);

@@ -170,6 +170,13 @@ impl SharedLedger {
             .then_some(crate::rivals::RIVAL)
     }
 
+    /// Why no host writes to the stream of the log, if its settings are the reason.
+    #[must_use]
+    pub fn unfit_settings(&self) -> Option<String> {
+        let found = self.server.log_info().ok()?.config;
+        Some(settings::check_keeps_records(&found).err()?.to_string())
+    }
+
     /// Says which stream is nearly full, or deletes messages that wait to become events. Only the leader may ask.
     pub async fn check_space(&self) -> Option<String> {
         let (messages, danger) = self.server.backlog().await.ok().unzip();

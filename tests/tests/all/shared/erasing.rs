@@ -278,7 +278,7 @@ fn compact_with_and_without_permissions(version: NatsVersion) {
 #[test]
 fn a_canary_is_found_in_a_compressed_file_and_leaves_it() {
     let mut server = NatsServer::start("");
-    super::settings::create(&server, &json!({ "compression": "s2" }));
+    super::settings::create(&server, &json!({}));
     let ledger = server.ledger("", "orders");
     let desk = Desk::new(&manifest(""));
     let up = Up::ready(manes(&desk, &ledger).arg("up"));
@@ -288,6 +288,11 @@ fn a_canary_is_found_in_a_compressed_file_and_leaves_it() {
     };
     emit("ada", "canary42", 100);
     emit("bob", "kept", 50_000);
+    up.terminate();
+    // No host writes while the stream has this setting, but its files stay compressed afterwards.
+    super::settings::edit(&server, "MANES_orders", &json!({ "compression": "s2" }));
+    server.kill();
+    server.restart();
     // The server compresses a file when it is full.
     let mut client = server.client();
     for _ in 0..20 {
@@ -298,6 +303,8 @@ fn a_canary_is_found_in_a_compressed_file_and_leaves_it() {
         std::fs::read(&file).ok()?.starts_with(b"cmp").then_some(())
     });
     assert!(with_canary(&[server.store()]).contains(file.to_str().unwrap()));
+    super::settings::edit(&server, "MANES_orders", &json!({ "compression": "none" }));
+    let up = Up::ready(manes(&desk, &ledger).arg("up"));
     manes(&desk, &ledger).args(["forget", "ada", "--yes"]).ok();
     canary_leaves(&[server.store()]);
     up.terminate();

@@ -22,7 +22,7 @@ mod requests;
 mod restore;
 mod results;
 pub(crate) mod server;
-mod settings;
+pub(crate) mod settings;
 mod streams;
 mod subjects;
 mod sums;

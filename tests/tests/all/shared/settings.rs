@@ -36,7 +36,7 @@ pub(super) fn create(server: &NatsServer, changes: &Value) {
     ask(server, "CREATE", LOG, &changed(settings, changes));
 }
 
-fn edit(server: &NatsServer, stream: &str, changes: &Value) {
+pub(crate) fn edit(server: &NatsServer, stream: &str, changes: &Value) {
     let settings = ask(server, "INFO", stream, &json!({}))["config"].take();
     ask(server, "UPDATE", stream, &changed(settings, changes));
 }
@@ -76,6 +76,8 @@ fn streams_that_would_lose_records_are_refused() {
         refuses(json!({ "retention": "interest" }), "retention");
         refuses(json!({ "retention": "workqueue" }), "retention");
         refuses(json!({ "storage": "memory" }), "in memory");
+        refuses(json!({ "persist_mode": "async" }), "persist_mode");
+        refuses(json!({ "compression": "s2" }), "--compression none");
         let transform = json!({ "src": "manes.orders.log", "dest": "other" });
         refuses(json!({ "subject_transform": transform }), "transform");
     }
@@ -90,14 +92,11 @@ fn harmless_settings_are_accepted_and_weak_ones_get_a_warning() {
         );
         let settings = json!({
             "max_msgs": 1_000, "max_msgs_per_subject": 1_000, "discard_new_per_subject": true,
-            "allow_msg_ttl": true, "allow_rollup_hdrs": true, "first_seq": 100, "persist_mode": "async",
-            "compression": "s2",
+            "allow_msg_ttl": true, "allow_rollup_hdrs": true, "first_seq": 100,
         });
         create(&server, &settings);
         let ran = Up::ready(manes(&desk, &server.ledger("", "orders")).arg("up")).terminate();
         for (word, count) in [
-            ("persist_mode", 1),
-            ("has compression", 1),
             ("deny_delete", 1),
             ("allow_rollup_hdrs", 1),
             ("replicas", 0),

@@ -472,6 +472,10 @@ fn shared_ledger(global: &Global) -> Vec<DoctorCheck> {
             "follow the instructions in this message",
         ),
     }];
+    let unfit = server.unfit_settings();
+    checks.extend(
+        unfit.map(|found| DoctorCheck::bad(what, found, "follow the instructions in this message")),
+    );
     let hosts = server.hosts();
     checks.extend(hosts.as_ref().err().map(|error| {
         let found = format!("the hosts were not asked for their problems: {error}");
