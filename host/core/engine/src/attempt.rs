@@ -14,7 +14,7 @@ use crate::deploy::Deployment;
 use crate::journal::Journal;
 use crate::journal::background::BackgroundRunner;
 use crate::journal::scope::CallScope;
-use crate::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX, LimitKey, START_MS_MIN, STDERR_TAIL_BYTES};
+use crate::limits::{EVENT_BYTES_MAX, LimitKey, START_MS_MIN, STDERR_TAIL_BYTES};
 use crate::provider::{BoxFuture, GuestContext, ProviderSet};
 use crate::recorded::bodies::EndBody;
 use crate::recorded::prior_calls::PriorCalls;
@@ -68,7 +68,7 @@ impl From<Draft> for Emitted {
         Self {
             topic: draft.topic,
             content,
-            delay_ms: u64::from(draft.delay_ms).min(DELAY_MS_MAX),
+            delay_ms: u64::from(draft.delay_ms),
         }
     }
 }
@@ -332,7 +332,7 @@ async fn handle(
                 native::with_name(&reason, &deployment.name),
             ),
             Some(Ok(Err(WitFailure::Retry(retry)))) => {
-                let after_ms = u64::from(retry.after_ms).min(DELAY_MS_MAX);
+                let after_ms = u64::from(retry.after_ms);
                 AttemptResult {
                     after_ms: Some(after_ms),
                     ..AttemptResult::end(EndStatus::Retry, retry.reason)

@@ -37,8 +37,6 @@ pub const FUEL_AFTER_END: u64 = FUEL_PER_SECOND;
 pub const START_MS_MIN: u64 = 30_000;
 /// Most table elements in one instance. Toolchains emit far fewer than 20,000.
 pub const TABLE_ELEMENTS_MAX: usize = 100_000;
-/// Longest delay of an emitted event: 30 days.
-pub const DELAY_MS_MAX: u64 = 30 * 24 * 3600 * 1000;
 
 /// The number of times that progress renews the limits of one attempt. So an agent that never finishes still ends.
 pub const RENEWALS_MAX: u64 = 2_000;

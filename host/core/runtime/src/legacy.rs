@@ -31,3 +31,10 @@ pub(crate) fn was_always_denied(
         if path.split('?').next().is_some_and(|path| path.contains(ENCODED_SLASH)));
     envelope.is_denied() && (was_missing || (has_slash && envelope.rule.as_deref() == Some(NEVER)))
 }
+
+/// True if the recorded event is due after 30 days, and a replay asks for a later time. Up to version 0.6, hosts cut longer delays.
+pub(crate) fn has_cut_delay(recorded: &Envelope, not_before_ns: Option<u64>) -> bool {
+    const MONTH_NS: u64 = 30 * 86_400 * 1_000_000_000;
+    let cut = Some(recorded.time_ns.saturating_add(MONTH_NS));
+    recorded.not_before_ns == cut && not_before_ns > cut
+}

@@ -208,6 +208,9 @@ fn an_expected_event_is_compared_by_the_fields_that_it_has() {
             status,
         );
     }
+    let late = json!([["emit", "did", "x", { "delay": 3_888_000_000_u64 }]]);
+    let after_45_days = format!("{}{DONE}delay-ms = 3888000000\n", event(&late));
+    assert_status(&desk, &after_45_days, "passed");
     desk.write_manifest(
         &std::fs::read_to_string(desk.manifest())
             .expect("it")

@@ -11,7 +11,7 @@ use manes_engine::attempt::Emitted;
 use manes_engine::content::event::{Event, EventContent, EventData, Payload};
 use manes_engine::interface::WitError;
 use manes_engine::journal::{AttemptContext, Journal};
-use manes_engine::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX};
+use manes_engine::limits::EVENT_BYTES_MAX;
 use manes_engine::provider::{
     BoxFuture, BuiltinCapability, BuiltinInterfaces, GuestContext, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
@@ -397,7 +397,7 @@ fn draft(value: &Value) -> Option<Emitted> {
             data,
             extensions: extensions.iter().map(pair).collect::<Option<_>>()?,
         },
-        delay_ms: u64::from(*delay_ms).min(DELAY_MS_MAX),
+        delay_ms: u64::from(*delay_ms),
     })
 }
 

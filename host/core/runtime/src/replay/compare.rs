@@ -175,7 +175,10 @@ fn compare_emitted(
                 none(),
             );
         };
-        let child = emitted_event(journal.subject(), event, index, emitted, ended_ns);
+        let mut child = emitted_event(journal.subject(), event, index, emitted, ended_ns);
+        if crate::legacy::has_cut_delay(&entry.envelope, child.not_before_ns) {
+            child.not_before_ns = entry.envelope.not_before_ns;
+        }
         if let Some(difference) = difference(entry, &child, recorded.start.leaf) {
             return Some(Divergence::Draft { index, difference });
         }
