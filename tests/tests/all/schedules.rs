@@ -119,3 +119,29 @@ fn an_agent_sets_and_removes_a_schedule() {
     up.terminate();
     check_seconds(&desk);
 }
+
+#[test]
+fn an_edit_during_a_downtime_loses_no_event() {
+    let greeter = component("greeter");
+    let manifest = |name: &str| {
+        format!(
+            "results = [\"hello.greeted\"]\n[agent.greeter]\ncomponent = {greeter:?}\nsubscribe = [\"hello.asked\"]\n\
+             publish = [\"hello.greeted\"]\n[schedule.tick]\nat = \"* * * * * *\"\n\
+             topic = \"hello.asked\"\ndata = {{ name = {name:?} }}\n"
+        )
+    };
+    let desk = Desk::new(&manifest("Ada"));
+    for name in ["Ada", "Grace"] {
+        desk.write_manifest(&manifest(name));
+        let up = desk.up();
+        until("an event with this name", || {
+            let log = Cmd::reading(&desk).args(["log", "--kind", "event", "--bodies", "--json"]);
+            log.ok().stdout.contains(name).then_some(())
+        });
+        up.terminate();
+        if name == "Ada" {
+            std::thread::sleep(Duration::from_secs(2));
+        }
+    }
+    check_seconds(&desk);
+}

@@ -35,6 +35,9 @@ struct AgentSchedule {
     zone: String,
     topic: String,
     data: String,
+    /// If it replaces a schedule of the manifest, the time up to which that one has submitted its events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    since_ns: Option<u64>,
 }
 
 /// Reads the value of an entry.
@@ -53,14 +56,20 @@ pub(crate) fn read(value: &str) -> Result<ScheduleSection, String> {
     serde_json::from_value(section).map_err(|error| error.to_string())
 }
 
+/// The time at which the schedule in the value of an entry has taken over from an earlier one.
+pub(crate) fn taken_over_ns(value: &str) -> Option<u64> {
+    serde_json::from_str::<AgentSchedule>(value).ok()?.since_ns
+}
+
 /// The value of the entry for a section of the manifest.
-pub(crate) fn write(name: &str, section: &ScheduleSection) -> String {
+pub(crate) fn write(name: &str, section: &ScheduleSection, since_ns: Option<u64>) -> String {
     let schedule = AgentSchedule {
         name: name.to_owned(),
         at: section.at.as_str().to_owned(),
         zone: section.zone.iana_name().unwrap_or_default().to_owned(),
         topic: section.topic.to_string(),
         data: section.data.to_string(),
+        since_ns,
     };
     manes_format::json::text(&schedule)
 }

@@ -4,7 +4,7 @@
 //! manifest needs no other state. The planned time of an event is a part of its key. So an event happens once, even if two
 //! hosts submit it, and a host finds the last submitted event in the ledger. After a downtime, it submits the missing ones.
 
-use crate::builtin::schedules::{read, write};
+use crate::builtin::schedules::{read, taken_over_ns, write};
 use crate::host::{Host, HostError, Submission, event_key};
 use crate::manifest::{Manifest, ScheduleSection};
 use manes_engine::content::event::{EventContent, USER};
@@ -40,6 +40,27 @@ struct Schedule {
     section: ScheduleSection,
     /// The next planned time, if the schedule has one.
     next: Option<u64>,
+    /// The time of an edit. The schedule submits the events up to this time before the edited one replaces it.
+    until: Option<u64>,
+}
+
+impl Schedule {
+    /// The next planned time, if it has come and precedes an edit.
+    fn due(&self, now: u64) -> Option<u64> {
+        self.next
+            .filter(|time| *time <= now && *time <= self.until.unwrap_or(now))
+    }
+
+    /// True if the schedule was edited, and has no earlier events left.
+    fn is_finished(&self) -> bool {
+        self.until.is_some_and(|until| self.due(until).is_none())
+    }
+
+    /// Notes an edit at this time, unless an earlier one is waiting. Returns true if events must be submitted before it takes effect.
+    fn delays_edit(&mut self, time: u64) -> bool {
+        self.until = self.until.or(Some(time));
+        !self.is_finished()
+    }
 }
 
 /// Submits the events of all schedules, until the host stops.
@@ -52,7 +73,7 @@ pub async fn run(host: &Host) {
         let is_current = known
             .as_ref()
             .is_some_and(|(last, count)| Arc::ptr_eq(last, &manifest) && *count == changes);
-        if !is_current {
+        if !is_current || schedules.values().any(Schedule::is_finished) {
             match load(host, &manifest, &mut schedules).await {
                 Ok(()) => known = Some((manifest.clone(), changes)),
                 Err(HostError::Stopped) => return,
@@ -63,7 +84,7 @@ pub async fn run(host: &Host) {
         let mut is_late = false;
         // Each schedule gets one turn, so that a long backlog does not delay the others.
         for schedule in schedules.values_mut() {
-            let Some(time) = schedule.next.filter(|time| *time <= now) else {
+            let Some(time) = schedule.due(now) else {
                 continue;
             };
             match submit(host, schedule, time).await {
@@ -101,11 +122,8 @@ async fn load(
     if manifest.schedule.is_empty() && !host.memory().is_used().await? {
         return Ok(());
     }
-    let own = format!("{SCHEDULES}{MANIFEST}/");
     for (name, section) in &manifest.schedule {
-        let value = Some(write(name, section));
-        host.write_memory(format!("{own}{name}"), value, None, MANIFEST)
-            .await?;
+        store(host, name, section, schedules).await?;
     }
     let entries = host
         .memory()
@@ -124,9 +142,10 @@ async fn load(
             continue;
         }
         let owner = owner.split_once(':').map_or(owner, |(agent, _)| agent);
-        let known = left
-            .remove(&entry.key)
-            .filter(|known| known.version == (entry.version, entry.changed_ns));
+        let known = left.remove(&entry.key).and_then(|mut known| {
+            let is_same = known.version == (entry.version, entry.changed_ns);
+            (is_same || known.delays_edit(entry.changed_ns)).then_some(known)
+        });
         let mut user = None;
         if known.is_none()
             && let Some(Owner::User(name)) = memory_keys::owner(&entry.key)
@@ -164,6 +183,40 @@ async fn load(
     Ok(())
 }
 
+/// Writes a schedule of the manifest into the memory, as soon as its earlier version has submitted its due events.
+async fn store(
+    host: &Host,
+    name: &str,
+    section: &ScheduleSection,
+    schedules: &mut BTreeMap<String, Schedule>,
+) -> Result<(), HostError> {
+    let key = format!("{SCHEDULES}{MANIFEST}/{name}");
+    let stored = host.memory().entries().await?.get(&key)?;
+    let mut since = None;
+    if let Some(entry) = stored {
+        if entry.value == write(name, section, taken_over_ns(&entry.value)) {
+            // An edit may have been taken back.
+            if let Some(known) = schedules.get_mut(&key) {
+                known.until = None;
+            }
+            return Ok(());
+        }
+        let earlier = match schedules.remove(&key) {
+            Some(known) => Some(known),
+            None => begin(host, &entry, format!("schedule/{name}"), None)?,
+        };
+        if let Some(mut earlier) = earlier {
+            if earlier.delays_edit(host.now_ns()) {
+                schedules.insert(key, earlier);
+                return Ok(());
+            }
+            since = earlier.until;
+        }
+    }
+    let value = Some(write(name, section, since));
+    host.write_memory(key, value, None, MANIFEST).await
+}
+
 /// Finds the next planned time of a schedule. `None` if its entry is invalid.
 fn begin(
     host: &Host,
@@ -184,16 +237,12 @@ fn begin(
         );
         Ok(!ledger.positions(&RecordQuery::Flow(key.flow()))?.is_empty())
     };
-    let last = last_submitted(
-        &submitter,
-        &section,
-        entry.changed_ns,
-        host.now_ns(),
-        is_submitted,
-    )?;
+    let since = taken_over_ns(&entry.value).unwrap_or(entry.changed_ns);
+    let last = last_submitted(&submitter, &section, since, host.now_ns(), is_submitted)?;
     Ok(Some(Schedule {
         version: (entry.version, entry.changed_ns),
         next: section.next(last),
+        until: None,
         submitter,
         user,
         section,
