@@ -23,6 +23,12 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MISSED_MAX: usize = 10_000;
 /// The same for a schedule of an agent. An agent can have many of them.
 const MISSED_OF_AGENTS_MAX: usize = 100;
+/// The clock has jumped if it goes back by more than this between two rounds.
+const JUMP_BACK_NS: u64 = 5_000_000_000;
+/// The same for a jump ahead. A round also takes time by itself.
+const JUMP_AHEAD_NS: u64 = 60_000_000_000;
+/// The pause between the events of a schedule that a jump ahead has made due.
+const PACE: Duration = Duration::from_millis(100);
 /// The extension attribute with the planned time of an event.
 const PLANNED: &str = "planned";
 /// The owner of the schedules in the manifest. No agent can have this name.
@@ -38,6 +44,8 @@ struct Schedule {
     /// The user in whose flow an agent has set the schedule.
     user: Option<User>,
     section: ScheduleSection,
+    /// The time at which the schedule has begun.
+    since: u64,
     /// The next planned time, if the schedule has one.
     next: Option<u64>,
     /// The time of an edit. The schedule submits the events up to this time before the edited one replaces it.
@@ -49,6 +57,25 @@ impl Schedule {
     fn due(&self, now: u64) -> Option<u64> {
         self.next
             .filter(|time| *time <= now && *time <= self.until.unwrap_or(now))
+    }
+
+    /// Limits the missed events after a jump ahead, as after a downtime.
+    fn follow_jump_ahead(&mut self, now: u64) {
+        let Some(since) = self.due(now).map(|time| time.saturating_sub(1)) else {
+            return;
+        };
+        let end = self.until.unwrap_or(now);
+        let last = last_submitted(&self.submitter, &self.section, since, end, |_| Ok(false));
+        if let Some(last) = last.ok().filter(|last| *last > since) {
+            self.next = self.section.next(last);
+        }
+    }
+
+    /// Continues at the present after a jump back. Events that were already submitted do not happen again.
+    fn follow_jump_back(&mut self, now: u64) {
+        if self.next.is_some() {
+            self.next = self.next.min(self.section.next(now.max(self.since)));
+        }
     }
 
     /// True if the schedule was edited, and has no earlier events left.
@@ -63,10 +90,39 @@ impl Schedule {
     }
 }
 
+/// Reports a jump of the clock between two rounds, and lets the schedules follow it. Returns true for a jump ahead.
+fn follow_clock(before: u64, now: u64, schedules: &mut BTreeMap<String, Schedule>) -> bool {
+    let is_ahead = now.saturating_sub(before) > JUMP_AHEAD_NS;
+    let is_back = before.saturating_sub(now) > JUMP_BACK_NS;
+    if schedules.is_empty() || !(is_ahead || is_back) {
+        return false;
+    }
+    let (from, to) = (rfc3339(before), rfc3339(now));
+    if is_ahead {
+        tracing::warn!(
+            "the clock has jumped from {from} to {to}, or the host stood still; the schedules catch up slowly, so correct the clock now if it is wrong"
+        );
+    } else {
+        tracing::warn!(
+            "the clock has jumped back from {from} to {to}; the schedules repeat no event that they have already submitted"
+        );
+    }
+    for schedule in schedules.values_mut() {
+        if is_ahead {
+            schedule.follow_jump_ahead(now);
+        } else {
+            schedule.follow_jump_back(now);
+        }
+    }
+    is_ahead
+}
+
 /// Submits the events of all schedules, until the host stops.
 pub async fn run(host: &Host) {
     let mut schedules: BTreeMap<String, Schedule> = BTreeMap::new();
     let mut known: Option<(Arc<Manifest>, u64)> = None;
+    let mut before = None;
+    let mut is_paced = false;
     while !host.has_failed() {
         let manifest = host.manifest();
         let changes = host.memory().schedule_changes();
@@ -81,6 +137,7 @@ pub async fn run(host: &Host) {
             }
         }
         let now = host.now_ns();
+        is_paced |= follow_clock(before.replace(now).unwrap_or(now), now, &mut schedules);
         let mut is_late = false;
         // Each schedule gets one turn, so that a long backlog does not delay the others.
         for schedule in schedules.values_mut() {
@@ -100,6 +157,10 @@ pub async fn run(host: &Host) {
                     tracing::warn!(name, "cannot submit an event yet: {error}");
                 }
             }
+        }
+        is_paced &= schedules.values().any(|one| one.due(now).is_some());
+        if is_late && is_paced {
+            tokio::time::sleep(PACE).await;
         }
         if !is_late {
             let next = schedules
@@ -242,6 +303,7 @@ fn begin(
     Ok(Some(Schedule {
         version: (entry.version, entry.changed_ns),
         next: section.next(last),
+        since,
         until: None,
         submitter,
         user,
@@ -274,6 +336,10 @@ fn last_submitted(
         }
         time = earlier;
     }
+    tracing::warn!(
+        "{submitter} has missed more than {missed} events; those up to {} are not submitted",
+        rfc3339(time)
+    );
     Ok(time)
 }
 
@@ -292,14 +358,42 @@ async fn submit(host: &Host, schedule: &Schedule, time_ns: u64) -> Result<(), Ho
         topic: section.topic.to_string(),
         content,
     };
-    host.submit_for(submission, user.map(User::id))
-        .await
-        .map(drop)
+    if !host.submit_for(submission, user.map(User::id)).await?.new {
+        tracing::warn!(
+            "{} has already submitted its event of {}, probably while a clock was ahead",
+            schedule.submitter,
+            rfc3339(time_ns)
+        );
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_schedule_follows_a_jump_of_the_clock_and_its_correction() {
+        const MINUTE: u64 = 60_000_000_000;
+        let section = toml::from_str("at = \"* * * * *\"\ntopic = \"tick\"").expect("a schedule");
+        let schedule = Schedule {
+            version: (1, 0),
+            submitter: "schedule/tick".to_owned(),
+            user: None,
+            section,
+            since: 0,
+            next: Some(11 * MINUTE),
+            until: None,
+        };
+        let mut all = BTreeMap::from([(String::new(), schedule)]);
+        let mut jump = |from: u64, to: u64| {
+            let is_paced = follow_clock(from * MINUTE, to * MINUTE, &mut all);
+            (is_paced, all[""].next.expect("a time") / MINUTE)
+        };
+        assert_eq!(jump(10, 70), (true, 11));
+        assert_eq!(jump(70, 43_200), (true, 33_200));
+        assert_eq!(jump(43_200, 12), (false, 13));
+    }
 
     #[test]
     fn a_long_downtime_causes_a_limited_number_of_events() {
