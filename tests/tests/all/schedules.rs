@@ -145,3 +145,29 @@ fn an_edit_during_a_downtime_loses_no_event() {
     }
     check_seconds(&desk);
 }
+
+#[test]
+fn a_schedule_without_overlap_waits_for_its_open_flow_also_after_a_restart() {
+    let greeter = component("greeter");
+    let desk = Desk::new(&format!(
+        "results = [\"hello.greeted\"]\n[agent.greeter]\ncomponent = {greeter:?}\nsubscribe = [\"hello.asked\"]\n\
+         publish = [\"hello.greeted\"]\n[schedule.tick]\nat = \"* * * * * *\"\noverlap = false\n\
+         topic = \"hello.asked\"\ndata = {{ name = \"Ada\" }}\n"
+    ));
+    let waiting = || {
+        let up = desk.up();
+        until("a waiting event", || {
+            up.errors().contains("waits until its flow").then_some(())
+        });
+        assert_eq!(planned(&desk).len(), 1);
+        up
+    };
+    Cmd::manes(&desk).args(["pause", "greeter"]).ok();
+    waiting().kill();
+    let _up = waiting();
+    Cmd::manes(&desk).args(["resume", "greeter"]).ok();
+    until("the later events", || {
+        (planned(&desk).len() >= 3).then_some(())
+    });
+    check_seconds(&desk);
+}

@@ -247,6 +247,13 @@ pub struct ScheduleSection {
     #[serde(default = "no_data")]
     #[schemars(extend("examples" = [{ "kind": "daily" }]))]
     pub data: Json,
+    /// With `false`, an event waits until the earlier flows of this schedule have ended.
+    #[serde(default = "overlaps")]
+    pub overlap: bool,
+}
+
+const fn overlaps() -> bool {
+    true
 }
 
 const fn utc() -> TimeZone {

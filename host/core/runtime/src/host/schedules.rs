@@ -7,13 +7,14 @@
 use crate::builtin::schedules::{read, taken_over_ns, write};
 use crate::host::{Host, HostError, Submission, event_key};
 use crate::manifest::{Manifest, ScheduleSection};
+use crate::router::RouterSnapshot;
 use manes_engine::content::event::{EventContent, USER};
 use manes_engine::content::memory_keys::{self, Owner};
 use manes_engine::content::time::rfc3339;
-use manes_format::ids::hex;
+use manes_format::ids::{FlowId, hex};
 use manes_ledger::{LedgerError, RecordQuery};
 use manes_memory::{MemoryEntry, MemoryError, SCHEDULES, User};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ const MISSED_OF_AGENTS_MAX: usize = 100;
 const JUMP_BACK_NS: u64 = 5_000_000_000;
 /// The same for a jump ahead. A round also takes time by itself.
 const JUMP_AHEAD_NS: u64 = 60_000_000_000;
-/// The pause between the events of a schedule that a jump ahead has made due.
+/// The pause between the events of a schedule that a jump ahead has made due, and between two looks at an open run.
 const PACE: Duration = Duration::from_millis(100);
 /// The extension attribute with the planned time of an event.
 const PLANNED: &str = "planned";
@@ -50,6 +51,10 @@ struct Schedule {
     next: Option<u64>,
     /// The time of an edit. The schedule submits the events up to this time before the edited one replaces it.
     until: Option<u64>,
+    /// Its flows that may be open. They are known only while the schedule forbids overlapping runs.
+    flows: Option<BTreeSet<FlowId>>,
+    /// True while a due event waits for these flows.
+    is_waiting: bool,
 }
 
 impl Schedule {
@@ -144,7 +149,12 @@ pub async fn run(host: &Host) {
             let Some(time) = schedule.due(now) else {
                 continue;
             };
-            match submit(host, schedule, time).await {
+            let submitted = match would_overlap(host, &manifest, schedule).await {
+                Ok(true) => continue,
+                Ok(false) => submit(host, schedule, time).await,
+                Err(error) => Err(error),
+            };
+            match submitted {
                 // The event of this time has other data, because the schedule was changed later.
                 Ok(()) | Err(HostError::Conflict { .. }) => {
                     schedule.next = schedule.section.next(time);
@@ -169,7 +179,9 @@ pub async fn run(host: &Host) {
                 .min();
             let wait = next.filter(|next| *next > now).map(|next| next - now);
             let wait = wait.map_or(CHECK_INTERVAL, Duration::from_nanos);
-            tokio::time::sleep(wait.min(CHECK_INTERVAL)).await;
+            let is_waiting = schedules.values().any(|one| one.is_waiting);
+            let longest = if is_waiting { PACE } else { CHECK_INTERVAL };
+            tokio::time::sleep(wait.min(longest)).await;
         }
     }
 }
@@ -305,6 +317,8 @@ fn begin(
         next: section.next(last),
         since,
         until: None,
+        flows: None,
+        is_waiting: false,
         submitter,
         user,
         section,
@@ -343,7 +357,53 @@ fn last_submitted(
     Ok(time)
 }
 
-async fn submit(host: &Host, schedule: &Schedule, time_ns: u64) -> Result<(), HostError> {
+/// True if the manifest forbids overlapping runs of this schedule, and one of its flows is open.
+async fn would_overlap(
+    host: &Host,
+    manifest: &Manifest,
+    schedule: &mut Schedule,
+) -> Result<bool, HostError> {
+    let flows = schedule.flows.take();
+    let was_waiting = std::mem::take(&mut schedule.is_waiting);
+    // The submitter of an agent's schedule has a further slash, which no name in the manifest has.
+    let name = schedule.submitter.strip_prefix("schedule/");
+    let section = name.and_then(|name| manifest.schedule.get(name));
+    if section.is_none_or(|section| section.overlap) {
+        return Ok(false);
+    }
+    let flows = match flows {
+        Some(flows) => flows,
+        None => open_flows(host, &schedule.submitter)?,
+    };
+    let (open, _) = host.open_among(flows).await?;
+    if let Some(flow) = open.first() {
+        schedule.is_waiting = true;
+        if !was_waiting {
+            let (name, flow) = (&schedule.submitter, flow.short());
+            tracing::warn!("the next event of {name} waits until its flow {flow} has ended");
+        }
+    }
+    schedule.flows = Some(open);
+    Ok(schedule.is_waiting)
+}
+
+/// The open flows of a schedule, including those from before a restart or an edit.
+fn open_flows(host: &Host, submitter: &str) -> Result<BTreeSet<FlowId>, LedgerError> {
+    let state = RouterSnapshot::read(host.ledger())?.into_state();
+    let mut flows = BTreeSet::new();
+    for flow in state.open_flows() {
+        let roots = host.ledger().read_each(state.root_of(flow).as_slice())?;
+        if roots
+            .iter()
+            .any(|root| root.envelope.principal.as_deref() == Some(submitter))
+        {
+            flows.insert(*flow);
+        }
+    }
+    Ok(flows)
+}
+
+async fn submit(host: &Host, schedule: &mut Schedule, time_ns: u64) -> Result<(), HostError> {
     let time = rfc3339(time_ns);
     let section = &schedule.section;
     let mut content = EventContent::json(section.data.to_string());
@@ -358,7 +418,11 @@ async fn submit(host: &Host, schedule: &Schedule, time_ns: u64) -> Result<(), Ho
         topic: section.topic.to_string(),
         content,
     };
-    if !host.submit_for(submission, user.map(User::id)).await?.new {
+    let receipt = host.submit_for(submission, user.map(User::id)).await?;
+    if let Some(flows) = &mut schedule.flows {
+        flows.insert(receipt.flow);
+    }
+    if !receipt.new {
         tracing::warn!(
             "{} has already submitted its event of {}, probably while a clock was ahead",
             schedule.submitter,
@@ -384,6 +448,8 @@ mod tests {
             since: 0,
             next: Some(11 * MINUTE),
             until: None,
+            flows: None,
+            is_waiting: false,
         };
         let mut all = BTreeMap::from([(String::new(), schedule)]);
         let mut jump = |from: u64, to: u64| {
