@@ -1,6 +1,7 @@
 //! Flows that were open in a backup.
 
 use super::Service;
+use crate::cli::cmd::until;
 use crate::cli::desk::copy;
 use std::fs;
 
@@ -36,4 +37,30 @@ fn a_restored_flow_asks_before_it_writes() {
         assert_eq!(service.refunds(), refunds);
         service.replays();
     }
+}
+
+#[test]
+fn a_scheduled_run_that_the_backup_lacks_asks_before_it_writes() {
+    let service = Service::new("shop/refund");
+    let schedule =
+        "[schedule.pay]\nat = \"* * * * * *\"\ntopic = \"clerk\"\ndata = \"A1\"\noverlap = false";
+    service.edit("[mcp.shop]", &format!("{schedule}\n[mcp.shop]"));
+    let (desk, backup) = (&service.desk, service.desk.folder().join("backup"));
+    let one_more_refund = || {
+        let (before, up) = (service.refunds(), desk.up());
+        until("a refund", || (service.refunds() > before).then_some(()));
+        up.terminate();
+    };
+    one_more_refund();
+    service.manes("backup").arg(&backup).ok();
+    one_more_refund();
+    let refunds = service.refunds();
+    fs::remove_dir_all(desk.ledger()).unwrap();
+    copy(&backup, &desk.ledger());
+    service.manes("restore --accept-head").ok();
+    let _up = desk.up();
+    let question = service.question();
+    assert_eq!(service.refunds(), refunds);
+    service.manes("answer").args([&question, "repeat"]).ok();
+    until("the refund", || (service.refunds() > refunds).then_some(()));
 }

@@ -37,6 +37,8 @@ pub const THREAD: &str = "partitionkey";
 
 /// The extension attribute with the name of the event's user. Only a client can choose it.
 pub const USER: &str = "manesuser";
+/// The extension attribute with the planned time of a scheduled event.
+pub const PLANNED: &str = "planned";
 
 /// The beginning of the source of an event from a webhook. The name of its section follows.
 pub const WEBHOOK: &str = "webhook/";

@@ -8,7 +8,7 @@ use crate::builtin::schedules::{read, taken_over_ns, write};
 use crate::host::{Host, HostError, Submission, event_key};
 use crate::manifest::{Manifest, ScheduleSection};
 use crate::router::RouterSnapshot;
-use manes_engine::content::event::{EventContent, USER};
+use manes_engine::content::event::{EventContent, PLANNED, USER};
 use manes_engine::content::memory_keys::{self, Owner};
 use manes_engine::content::time::rfc3339;
 use manes_format::ids::{FlowId, hex};
@@ -30,8 +30,6 @@ const JUMP_BACK_NS: u64 = 5_000_000_000;
 const JUMP_AHEAD_NS: u64 = 60_000_000_000;
 /// The pause between the events of a schedule that a jump ahead has made due, and between two looks at an open run.
 const PACE: Duration = Duration::from_millis(100);
-/// The extension attribute with the planned time of an event.
-const PLANNED: &str = "planned";
 /// The owner of the schedules in the manifest. No agent can have this name.
 const MANIFEST: &str = "host";
 

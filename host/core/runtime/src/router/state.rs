@@ -121,6 +121,8 @@ pub struct RouterState {
     pub next: u64,
     /// The position of the last record that says that the ledger comes from a backup, or 0.
     pub(super) restored_at: u64,
+    /// The time of that record, or 0.
+    restored_ns: u64,
     /// Events without subscribers whose unrouted record has not been read from the ledger yet.
     unrouted: HashSet<EventKey>,
     /// Agents that may have an attempt to start. An agent that cannot start one for its own
@@ -158,6 +160,7 @@ impl RouterState {
             sweep: false,
             next: 0,
             restored_at: 0,
+            restored_ns: 0,
             unrouted: HashSet::new(),
             busy: VecDeque::new(),
             is_crowded: false,
@@ -283,7 +286,10 @@ impl RouterState {
             RecordKind::Question => self.waits_for_approval(entry),
             RecordKind::Wait => self.waits_for_tasks(entry),
             RecordKind::Answer => self.answered(entry),
-            RecordKind::Restore => self.restored_at = entry.index,
+            RecordKind::Restore => {
+                self.restored_at = entry.index;
+                self.restored_ns = entry.envelope.time_ns;
+            }
             RecordKind::Cancel => self.cancelled(entry),
             RecordKind::Erasure => self.forget_erased_turns(entry),
             RecordKind::Pause | RecordKind::Unpause => {
@@ -609,6 +615,7 @@ impl RouterState {
     #[must_use]
     pub fn is_restored(&self, work: &OpenActivation) -> bool {
         self.root_of(&work.flow).unwrap_or(work.index) < self.restored_at
+            || self.flows.may_be_repeated(&work.flow)
     }
 
     /// True if the event that started an open flow has a user.

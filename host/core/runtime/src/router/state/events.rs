@@ -4,10 +4,25 @@ use super::{FullQueue, RouterAction, RouterState, UnroutedEvent, no_subscriber};
 use crate::activation::open_activations::{OpenActivation, QueuedEvent};
 use crate::router::agent::AgentQueue;
 use crate::router::routes::line_of;
+use manes_engine::content::event::{Event, PLANNED};
+use manes_engine::content::time::rfc3339;
 use manes_engine::limits::HOPS_MAX;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_ledger::Entry;
 use manes_policy::topic::Topic;
+
+/// True for the event of a schedule whose planned time is not later than `time_ns`.
+fn was_planned_by(entry: &Entry, time_ns: u64) -> bool {
+    let principal = entry.envelope.principal.as_deref();
+    if !principal.is_some_and(|name| name.starts_with("schedule/")) {
+        return false;
+    }
+    let body = entry.body.as_deref().unwrap_or_default();
+    let planned = Event::from_record(&entry.envelope, body)
+        .and_then(|mut event| event.content.extensions.remove(PLANNED));
+    // These texts have a fixed width, so their order is that of the times.
+    planned.is_none_or(|planned| planned <= rfc3339(time_ns))
+}
 
 impl RouterState {
     pub(super) fn event(&mut self, entry: &Entry) -> Vec<RouterAction> {
@@ -18,6 +33,9 @@ impl RouterState {
         if envelope.cause.is_none() {
             self.flows
                 .begin(flow, Some(entry.index), envelope.user.is_some());
+            if self.restored_ns > 0 && was_planned_by(entry, self.restored_ns) {
+                self.flows.note_repetition(&flow);
+            }
         }
         let topic = envelope.topic.clone().unwrap_or_default();
         let takers = self.routes.takers(envelope);
