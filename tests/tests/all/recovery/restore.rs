@@ -64,3 +64,29 @@ fn a_scheduled_run_that_the_backup_lacks_asks_before_it_writes() {
     service.manes("answer").args([&question, "repeat"]).ok();
     until("the refund", || (service.refunds() > refunds).then_some(()));
 }
+
+#[test]
+fn a_restore_revives_no_token() {
+    for is_new_machine in [false, true] {
+        let service = Service::new("shop/refund");
+        let (desk, backup) = (&service.desk, service.desk.folder().join("backup"));
+        service.manes("token create kept --read").ok();
+        service.manes("token create leaked --read").ok();
+        service.manes("backup").arg(&backup).ok();
+        service.manes("token revoke leaked").ok();
+        fs::remove_dir_all(desk.ledger()).unwrap();
+        copy(&backup, &desk.ledger());
+        if is_new_machine {
+            for known in ["heads", "derived", "valid-tokens"] {
+                fs::remove_dir_all(desk.home().join(known)).unwrap();
+            }
+        } else {
+            service.manes("restore --accept-head").ok();
+        }
+        service.manes("token create later --read").ok();
+        let _up = desk.up();
+        let tokens = service.manes("token list").ok().stdout;
+        let valid = ["kept", "leaked", "later"].map(|name| tokens.contains(name));
+        assert_eq!(valid, [!is_new_machine, false, true], "{tokens}");
+    }
+}

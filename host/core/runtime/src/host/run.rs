@@ -232,7 +232,11 @@ impl Host {
             ended,
         };
         host.start_preparations();
-        match host.deploy_all().await {
+        let started = match host.deploy_all().await {
+            Ok(()) => Box::pin(host.revoke_restored_tokens()).await,
+            failed => failed,
+        };
+        match started {
             Ok(()) => {
                 if let Err(error) = host.finish_forgetting().await {
                     tracing::error!("a user is only partly erased: {error}; the host tries again");

@@ -3,6 +3,8 @@
 //! Each token is an entry of the memory that no agent can reach. So its creation and its end are signed records, and every
 //! host of a shared ledger knows it. The entry has only a hash of the secret.
 
+mod restored;
+
 use super::{Host, HostError};
 use crate::manifest::check_name;
 use manes_api::{Scopes, TokenReply, TokenRequest, TokenView};
@@ -61,6 +63,8 @@ type TokenTable = RwLock<HashMap<Digest, Arc<Token>>>;
 pub(super) struct Tokens {
     table: OnceCell<TokenTable>,
     changing: Mutex<()>,
+    /// Locked while the list of valid tokens is written.
+    listing: parking_lot::Mutex<()>,
 }
 
 /// The key of a token's entry. The token of a single user belongs to this user, and is erased with them.
@@ -117,11 +121,13 @@ impl Host {
     async fn token_table(&self) -> Result<&TokenTable, MemoryError> {
         let read = || async {
             let tokens = stored(&*self.memory().entries().await?)?.into_iter();
-            Ok(RwLock::new(
+            let table: TokenTable = RwLock::new(
                 tokens
                     .map(|token| (token.hash, Token::new(token.view)))
                     .collect(),
-            ))
+            );
+            self.list_valid_tokens(&table);
+            Ok(table)
         };
         self.tokens.table.get_or_try_init(read).await
     }
@@ -203,6 +209,7 @@ impl Host {
         self.write_memory(key(&token.view), Some(value), None, principal)
             .await?;
         table.write().insert(token.hash, Token::new(token.view));
+        self.list_valid_tokens(table);
         Ok(())
     }
 
@@ -267,10 +274,13 @@ impl Host {
     /// # Errors
     /// The memory cannot be read.
     pub async fn block_token(&self, name: &str) -> Result<bool, HostError> {
-        let token = named(self.token_table().await?, name);
-        Ok(token
-            .map(|token| token.is_revoked.send_replace(true))
-            .is_some())
+        let table = self.token_table().await?;
+        let Some(token) = named(table, name) else {
+            return Ok(false);
+        };
+        token.is_revoked.send_replace(true);
+        self.list_valid_tokens(table);
+        Ok(true)
     }
 
     /// Ends the tokens of a single user after `forget` has removed their entries.
@@ -283,6 +293,7 @@ impl Host {
         let table = self.token_table().await?;
         forget.await?;
         remove(table, |token| token.scopes.only_user() == Some(user));
+        self.list_valid_tokens(table);
         Ok(())
     }
 }

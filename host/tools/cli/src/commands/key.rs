@@ -249,7 +249,7 @@ pub(crate) async fn restore(global: &Global, args: RestoreArgs) -> anyhow::Resul
     } else {
         print_line!("accepted; record {record} documents this");
         print_note!(
-            "records after this backup are lost, including revocations and erasures: check `manes key` and `manes token list`, and repeat `manes forget`"
+            "records after this backup are lost, including revocations of keys and erasures: check `manes key`, and repeat `manes forget`"
         );
         if context::unreviewed_manifest(global).is_ok_and(|manifest| !manifest.witness.is_empty()) {
             print_note!(

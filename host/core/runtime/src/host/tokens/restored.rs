@@ -1,0 +1,105 @@
+//! Keeps a restore from bringing back a revoked token.
+//!
+//! A backup lacks the later revocations. So a host lists the hashes of the valid tokens outside of the ledger, and after a restore,
+//! it revokes each token of the backup that this list does not confirm.
+
+use super::{TokenTable, key, stored};
+use crate::host::{Host, HostError};
+use manes_format::record::RecordKind;
+use manes_ledger::{LedgerError, RecordQuery, Tag};
+use manes_memory::PARTITIONS;
+use manes_system::disk::{RealDisk, ensure_dir, remove_if_exists, replace};
+use std::path::PathBuf;
+
+/// The folder of the lists in the host's home.
+const FOLDER: &str = "valid-tokens";
+/// Number of records that are read at a time.
+const WINDOW: usize = 256;
+
+impl Host {
+    fn valid_tokens_file(&self) -> Option<PathBuf> {
+        let folder = self.own.home.as_ref()?.join(FOLDER);
+        Some(folder.join(self.ledger().id().to_string()))
+    }
+
+    /// Lists the valid tokens. If the disk refuses that, the list is removed, because it may confirm too much.
+    pub(super) fn list_valid_tokens(&self, table: &TokenTable) {
+        let Some(file) = self.valid_tokens_file() else {
+            return;
+        };
+        let _one = self.tokens.listing.lock();
+        let hashes: Vec<String> = table
+            .read()
+            .iter()
+            .filter(|(_, token)| !*token.is_revoked.borrow())
+            .map(|(hash, _)| hash.to_string())
+            .collect();
+        let text = hashes.join("\n");
+        if std::fs::read_to_string(&file).unwrap_or_default() == text {
+            return;
+        }
+        let is_stored = file
+            .parent()
+            .is_some_and(|folder| ensure_dir(&RealDisk, folder).is_ok())
+            && replace(&RealDisk, &file, text.as_bytes()).is_ok();
+        if !is_stored && let Err(error) = remove_if_exists(&RealDisk, &file) {
+            let file = file.display();
+            tracing::error!("cannot update {file}: {error}; delete it before you restore a backup");
+        }
+    }
+
+    /// The time of the last restore, unless the ledger has had an event since.
+    fn fresh_restore_ns(&self, restored_at: u64) -> Result<Option<u64>, LedgerError> {
+        let (mut from, mut time_ns) = (restored_at, None);
+        loop {
+            let entries = self.ledger().read(from, WINDOW)?;
+            if entries.is_empty() {
+                return Ok(time_ns);
+            }
+            for entry in &entries {
+                if entry.envelope.kind() == RecordKind::Event {
+                    return Ok(None);
+                }
+                time_ns = time_ns.or(Some(entry.envelope.time_ns));
+                from = entry.index + 1;
+            }
+        }
+    }
+
+    /// After a restore, revokes the tokens that may have been revoked in the lost records. This must precede the first request.
+    pub(in crate::host) async fn revoke_restored_tokens(&self) -> Result<(), HostError> {
+        let restored_at = self.restored_at().await?;
+        if restored_at == 0 {
+            return Ok(());
+        }
+        let Some(restored_ns) = self.fresh_restore_ns(restored_at)? else {
+            return Ok(());
+        };
+        let tokens = {
+            let entries = self.memory().entries().await?;
+            // A partition learns the revocations from the other ones.
+            if !entries.scan(PARTITIONS, "", 1, usize::MAX)?.is_empty() {
+                return Ok(());
+            }
+            stored(&entries)?
+        };
+        // The list lacks the revocations that other leaders have recorded.
+        let leads = self.ledger().positions(&RecordQuery::Tagged(Tag::Leads))?;
+        let file = self.valid_tokens_file().filter(|_| leads.is_empty());
+        let valid = file
+            .and_then(|file| std::fs::read_to_string(file).ok())
+            .unwrap_or_default();
+        for token in tokens {
+            if token.view.created_ns > restored_ns || valid.contains(&token.hash.to_string()) {
+                continue;
+            }
+            self.write_memory(key(&token.view), None, None, "host")
+                .await?;
+            let name = &token.view.name;
+            tracing::warn!(
+                "the token {name} is revoked, because this machine cannot confirm that it stayed valid after the backup; `manes token create {name}` replaces it"
+            );
+        }
+        Ok(())
+    }
+}
