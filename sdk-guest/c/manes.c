@@ -176,10 +176,18 @@ manes_result manes_reject(const char *format, ...) {
   return MANES_FAILED;
 }
 
-manes_result manes_retry(uint32_t delay_ms, const char *format, ...) {
+bool manes_check_delay(uint64_t delay_ms) {
+  if (delay_ms > UINT32_MAX)
+    manes_reject("a delay of %llu ms is not possible; the limit is 49 days, so wait in steps",
+                 (unsigned long long)delay_ms);
+  return delay_ms <= UINT32_MAX;
+}
+
+manes_result manes_retry(uint64_t delay_ms, const char *format, ...) {
+  if (!manes_check_delay(delay_ms)) return MANES_FAILED;
   va_list arguments;
   va_start(arguments, format);
-  set_error(MANES_RETRY, delay_ms, format, arguments);
+  set_error(MANES_RETRY, (uint32_t)delay_ms, format, arguments);
   va_end(arguments);
   return MANES_FAILED;
 }
@@ -206,12 +214,17 @@ abi_draft manes_draft_to_abi(manes_draft draft) {
       .topic = kept_text(draft.topic),
       .content_type = kept_text(draft.content_type ? draft.content_type : content_type),
       .data = data,
-      .delay_ms = draft.delay_ms,
+      .delay_ms = (uint32_t)draft.delay_ms,
       .extensions = manes_pairs_to_abi(draft.extensions),
   };
 }
 
 manes_result manes_emit_draft(manes_draft draft) {
+  if (draft.delay_ms > UINT32_MAX) {
+    attempt.refused_delay_ms = draft.delay_ms;
+    manes_check_delay(draft.delay_ms);
+    return MANES_FAILED;
+  }
   if (attempt.count == attempt.capacity) {
     attempt.capacity = attempt.capacity ? attempt.capacity * 2 : 4;
     abi_draft *larger = manes_allocate(attempt.capacity * sizeof *larger);
@@ -394,7 +407,8 @@ const void *manes_handle(const manes_agent *agent, const void *raw) {
   event.context = agent->context;
   manes_begin();
   abi_handled *handled = manes_allocate(sizeof *handled);
-  if (dispatch(agent, &event) == MANES_DONE) {
+  /* A handler may ignore the result of manes_emit_draft. */
+  if (dispatch(agent, &event) == MANES_DONE && manes_check_delay(attempt.refused_delay_ms)) {
     handled->result.drafts = (abi_list){attempt.drafts, attempt.count};
     return handled;
   }

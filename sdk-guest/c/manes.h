@@ -109,7 +109,7 @@ typedef struct manes_draft {
   const void *bytes;
   size_t size;              /* of bytes; optional for text */
   const char *content_type; /* optional */
-  uint32_t delay_ms;        /* shortest delay before the delivery */
+  uint64_t delay_ms;        /* shortest delay before the delivery, up to 49 days */
   const manes_pair *extensions;
 } manes_draft;
 
@@ -121,7 +121,7 @@ manes_result manes_emit_draft(manes_draft draft);
 manes_result manes_reject(const char *format, ...) MANES_PRINTF(1, 2);
 
 /* Fails and asks for a new attempt, no earlier than after this delay. */
-manes_result manes_retry(uint32_t delay_ms, const char *format, ...) MANES_PRINTF(2, 3);
+manes_result manes_retry(uint64_t delay_ms, const char *format, ...) MANES_PRINTF(2, 3);
 
 /* ---- Errors ---- */
 

@@ -326,6 +326,8 @@ const char *manes_from_abi(abi_string string);
 const manes_pair *manes_pairs_from_abi(abi_list list);
 
 abi_draft manes_draft_to_abi(manes_draft draft);
+/* Returns false and sets the error if the host cannot wait so long. */
+bool manes_check_delay(uint64_t delay_ms);
 manes_event manes_event_from_abi(const abi_event *event);
 
 /* The events and the error of an attempt. */
@@ -334,6 +336,7 @@ typedef struct manes_attempt_state {
   size_t count;
   size_t capacity;
   manes_error error;
+  uint64_t refused_delay_ms; /* of an event that was not emitted */
 } manes_attempt_state;
 
 /* Begins an attempt without events and without an error. Returns the state of the last attempt. */

@@ -22,7 +22,8 @@ static abi_list ids_to_abi(const char *const *tasks) {
 
 const char *const *manes_tasks_start(const manes_draft *events) {
   size_t count = 0;
-  while (events[count].topic) count++;
+  for (; events[count].topic; count++)
+    if (!manes_check_delay(events[count].delay_ms)) return NULL;
   abi_draft *drafts = manes_allocate(count * sizeof *drafts);
   for (size_t index = 0; index < count; index++) drafts[index] = manes_draft_to_abi(events[index]);
   abi_tasks_result answer;

@@ -37,6 +37,11 @@ using Pairs = std::vector<std::pair<std::string, std::string>>;
 
 namespace detail {
 
+// A time in the past needs no delay.
+inline std::uint64_t to_c(std::chrono::milliseconds delay) {
+  return delay.count() > 0 ? static_cast<std::uint64_t>(delay.count()) : 0;
+}
+
 inline std::vector<manes_pair> to_c(const Pairs &pairs) {
   std::vector<manes_pair> list;
   for (const auto &[name, value] : pairs) list.push_back({name.c_str(), value.c_str()});
@@ -161,7 +166,7 @@ class Draft {
     draft.text = data_.c_str();
     if (is_binary_) draft.bytes = data_.data();
     draft.size = data_.size();
-    draft.delay_ms = static_cast<std::uint32_t>(delay_.count());
+    draft.delay_ms = detail::to_c(delay_);
     draft.extensions = list;
     return draft;
   }
@@ -188,7 +193,7 @@ class [[nodiscard]] Handled {
       const bool is_retry = failure_->kind == MANES_RETRY || failure_->kind == MANES_UNAVAILABLE ||
                             failure_->kind == MANES_CONFLICT;
       if (!is_retry) return manes_reject("%s", reason);
-      return manes_retry(static_cast<std::uint32_t>(failure_->delay.count()), "%s", reason);
+      return manes_retry(detail::to_c(failure_->delay), "%s", reason);
     }
     for (const Draft &draft : drafts_) draft.emit();
     return MANES_DONE;

@@ -82,6 +82,9 @@ func Emit(topic string, data any) ([]Draft, error) {
 
 // Encode returns the draft with data that are a string or a []byte, and with their type.
 func (draft Draft) Encode() (Draft, error) {
+	if err := checkDelay(draft.Delay); err != nil {
+		return draft, err
+	}
 	contentType := ""
 	switch data := draft.Data.(type) {
 	case Text:
@@ -102,6 +105,14 @@ func (draft Draft) Encode() (Draft, error) {
 		draft.ContentType = contentType
 	}
 	return draft, nil
+}
+
+// checkDelay returns an error if the host cannot wait so long.
+func checkDelay(delay time.Duration) error {
+	if delay > (1<<32-1)*time.Millisecond {
+		return fmt.Errorf("a delay of %s is not possible; the limit is 49 days, so wait in steps", delay)
+	}
+	return nil
 }
 
 // isText reports whether data of a MIME type are text.

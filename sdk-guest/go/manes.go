@@ -99,6 +99,11 @@ func (agent Agent) Deliver(event Event) (drafts []Draft, err error) {
 		return nil, err
 	}
 	drafts, err = handler(event)
+	if retry, ok := RetryOf(err); ok {
+		if tooLong := checkDelay(retry.After); tooLong != nil {
+			return nil, fmt.Errorf("%s: %w", retry.Reason, tooLong)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -7,13 +7,26 @@ export class Reject extends Error {
   name = 'Reject';
 }
 
+/**
+ * Returns a delay in whole milliseconds, or throws if the host cannot wait so long. A time in the past needs no delay.
+ * @param {number} ms
+ * @returns {number}
+ */
+export function checkedDelay(ms) {
+  const whole = Math.max(Math.round(ms), 0);
+  if (whole < 2 ** 32) return whole;
+  throw new RangeError(
+    `a delay of ${ms} ms is not possible; the limit is 49 days, so wait in steps`,
+  );
+}
+
 /** A later attempt may succeed. */
 export class Retry extends Error {
   name = 'Retry';
 
   constructor(reason, delayMs = 0) {
     super(reason);
-    this.delayMs = delayMs;
+    this.delayMs = checkedDelay(delayMs);
   }
 }
 
@@ -62,7 +75,8 @@ export const isFailure = (error) =>
 
 /** Converts an exception of a handler into the `failure` of `manes:agent/types`. */
 export function failure(error) {
-  const retry = (reason, ms) => ({ tag: 'retry', val: { reason, afterMs: Math.round(ms) } });
+  // The engine takes a `u32` as a signed number.
+  const retry = (reason, ms) => ({ tag: 'retry', val: { reason, afterMs: ms | 0 } });
   const reject = (reason) => ({ tag: 'reject', val: reason.toWellFormed() });
   if (error instanceof Retry) return retry(error.message.toWellFormed(), error.delayMs);
   if (error instanceof Reject) return reject(error.message);

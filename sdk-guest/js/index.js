@@ -3,6 +3,7 @@
 // `#host` is the host in a component, and `testing/host.js` in Node.
 
 import * as host from '#host';
+import { checkedDelay } from './errors.js';
 import { running } from './running.js';
 import { Optional } from './shape.js';
 
@@ -40,7 +41,7 @@ export function emit(topic, data, { contentType, delayMs = 0, extensions = {} } 
     topic,
     contentType: type,
     data: content,
-    delayMs,
+    delayMs: checkedDelay(delayMs),
     extensions,
   });
   if (data instanceof Uint8Array) return draft(contentType ?? 'application/octet-stream', data);

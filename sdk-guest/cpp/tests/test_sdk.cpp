@@ -301,9 +301,28 @@ static void test_toolbox() {
   manes_check_text(manes_last_error().reason, "the field flags is missing");
 }
 
+MANES_AGENT(wait_agent) = {
+    .name = "wait",
+    .version = "1.0.0",
+    .summary = "Waits for some days",
+    .publishes = {"due"},
+    .on = {{"wait",
+            [](const Item &item) -> manes::Handled {
+              const std::chrono::days delay(item.count);
+              if (item.name == "retry") return manes::Failure{MANES_RETRY, "closed", delay};
+              return manes::emit("due", item).after(delay);
+            }}},
+};
+
+static void test_delays() {
+  for (const char *name : {"emit", "retry"})
+    manes_check(run(wait_agent, "wait", Item{name, 90}).failure().find("49 days") != std::string::npos);
+  manes_check(run(wait_agent, "wait", Item{"emit", 45}).failure().empty());
+}
+
 int main() {
   for (const auto test : {test_json, test_texts, test_data, test_bus, test_services, test_memory, test_schedules,
-                          test_tasks, test_toolbox}) {
+                          test_tasks, test_toolbox, test_delays}) {
     test();
     manes_reset();
   }

@@ -1,6 +1,7 @@
 // Events and drafts, as the host and the SDK have them.
 
 import { withAccessors } from '../dispatch.js';
+import { checkedDelay } from '../errors.js';
 
 /** Converts an event of the host into an event for the author. */
 export const received = ({ cause, data, extensions, ...event }) =>
@@ -15,7 +16,8 @@ export const received = ({ cause, data, extensions, ...event }) =>
 export const sent = ({ topic, contentType, data, delayMs, extensions }) => ({
   topic,
   contentType,
-  delayMs: Math.round(delayMs),
+  // The engine takes a `u32` as a signed number.
+  delayMs: checkedDelay(delayMs ?? 0) | 0,
   data:
     typeof data === 'string'
       ? { tag: 'text', val: data.toWellFormed() }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Agent, attempt, config, emit, log, optional } from '../index.js';
+import { Agent, attempt, config, emit, log, optional, Retry } from '../index.js';
+import { sent } from '../component/events.js';
 import { matches } from '../dispatch.js';
 import { logs, reset, run } from '../testing.js';
 
@@ -79,4 +80,15 @@ test('a handler that creates an event and returns nothing is rejected, and no ot
   assert.equal(forgot.reason.name, 'Reject');
   assert.match(forgot.reason.message, /forgets does not return its event for b; write `return/);
   assert.deepEqual([before.value, dropped.value, after.value], [[], [], []]);
+});
+
+test('a long delay reaches the host whole, or is refused', async () => {
+  const DAY = 86_400_000;
+  const agent = new Agent({ name: 'a', publishes: ['due'] }).on('wait', Number, (days) =>
+    emit('due', {}, { delayMs: days * DAY }),
+  );
+  const [draft] = await run(agent, 'wait', 45);
+  assert.equal(sent(draft).delayMs, (45 * DAY) | 0);
+  await assert.rejects(run(agent, 'wait', 365), /the limit is 49 days/);
+  assert.throws(() => new Retry('closed', 365 * DAY), /the limit is 49 days/);
 });

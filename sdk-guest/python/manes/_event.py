@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from manes import _data
+from manes._failure import check_delay
 
 #: The extension attributes with the user and the thread of an event.
 USER = "manesuser"
@@ -61,6 +62,9 @@ class Draft:
     delay_ms: int = 0
     #: CloudEvents extension attributes.
     extensions: dict[str, str] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        check_delay(self.delay_ms)
 
     def json(self) -> Any:
         """Returns the data as a JSON value."""

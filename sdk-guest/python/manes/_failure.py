@@ -8,6 +8,14 @@ exception ends in the right way.
 UNAVAILABLE_DELAY_MS = 30_000
 
 
+def check_delay(delay_ms: int) -> None:
+    """Raises ValueError if the host cannot wait for this time."""
+    if not 0 <= delay_ms < 1 << 32:
+        raise ValueError(
+            f"a delay of {delay_ms} ms is not possible; the limit is 49 days, so wait in steps"
+        )
+
+
 class Reject(Exception):
     """The event cannot be handled, and a retry would not help. It becomes a dead letter."""
 
@@ -16,6 +24,7 @@ class Retry(Exception):
     """The event cannot be handled now. A later attempt may succeed."""
 
     def __init__(self, reason: str, delay_ms: int = 0) -> None:
+        check_delay(delay_ms)
         super().__init__(reason)
         self.delay_ms = delay_ms
 

@@ -138,3 +138,12 @@ def test_mistakes_of_the_author_are_explained():
         shop.on("shop.ordered")
     with pytest.raises(TypeError, match="the type complex has no JSON form"):
         emit("a", 1j)
+
+
+def test_a_delay_that_the_host_cannot_keep_is_refused():
+    day = 86_400_000
+    assert Draft("due", "{}", delay_ms=49 * day).delay_ms == 49 * day
+    with pytest.raises(ValueError, match="the limit is 49 days"):
+        Draft("due", "{}", delay_ms=365 * day)
+    with pytest.raises(ValueError, match="the limit is 49 days"):
+        Retry("closed", delay_ms=365 * day)

@@ -3,7 +3,6 @@ package convert
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -51,7 +50,7 @@ func Draft(draft manes.Draft) types.Draft {
 	return emitted
 }
 
-// Milliseconds rounds up, so that a delay is never shorter.
+// Milliseconds rounds up, so that a delay is never shorter. Package manes has refused a delay that does not fit.
 func Milliseconds(delay time.Duration) uint32 {
-	return uint32(min(max((delay+time.Millisecond-1)/time.Millisecond, 0), math.MaxUint32))
+	return uint32(max((delay+time.Millisecond-1)/time.Millisecond, 0))
 }
