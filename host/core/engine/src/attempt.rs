@@ -8,7 +8,7 @@ use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
 use crate::call_path::CallPath;
 use crate::content::event::bindings::Agent;
 use crate::content::event::{Draft, Event, EventContent, EventData, Payload, WitFailure};
-use crate::content::http::{STREAM_SETTING, response_topic};
+use crate::content::http::response_topic;
 use crate::content::{messaging, native};
 use crate::deploy::Deployment;
 use crate::journal::Journal;
@@ -420,7 +420,7 @@ async fn call_export(
 
 /// True if the section asks for streaming, and no rule has to see the whole response first.
 fn may_stream(deployment: &Deployment, event: &Event, path: &CallPath) -> bool {
-    deployment.config.contains_key(STREAM_SETTING) && {
+    deployment.streams() && {
         let topic = response_topic(&event.topic);
         let facts = CallFacts::event(&topic, b"null");
         let effect = Effect::Write;

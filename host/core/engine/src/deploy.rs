@@ -4,7 +4,9 @@
 //! deployment record contains everything that defines the deployment: component, providers,
 //! contracts, grants, limits, config, names (not values) of environment variables, and the engine.
 
-use crate::content::http::{HANDLER_0_3, INCOMING_HANDLER, SERVE_SETTING, WASI_SETTING};
+use crate::content::http::{
+    HANDLER_0_3, INCOMING_HANDLER, SERVE_SETTING, STREAM_SETTING, WASI_SETTING,
+};
 use crate::content::messaging;
 use crate::content::shares::{self, Undivided};
 use crate::interface::{Interface, InterfaceFunction};
@@ -157,6 +159,12 @@ impl Deployment {
         self.config
             .get(SECTION_SETTING)
             .is_some_and(|kind| kind == "role")
+    }
+
+    /// True if it is a server whose responses may leave in pieces.
+    #[must_use]
+    pub fn streams(&self) -> bool {
+        self.config.contains_key(STREAM_SETTING)
     }
 
     /// The entry of its component, if it serves HTTP requests.

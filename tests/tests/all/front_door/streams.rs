@@ -236,6 +236,30 @@ fn many_small_pieces_arrive_whole_within_a_few_calls() {
     }
 }
 
+#[test]
+fn idle_streams_hold_up_neither_each_other_nor_a_new_request() {
+    let release = Counter::default();
+    let held = release.clone();
+    let peer = peer(move |number, _, answer| {
+        answer.say("first ")?;
+        held.reach(if number == 0 { 1 } else { 2 });
+        answer.say("second")
+    });
+    let desk = served("site", &peer, "limits = { deadline_ms = 900000 }");
+    let (up, app) = start(&desk);
+    let cores = std::thread::available_parallelism().unwrap().get();
+    let mut replies = Vec::from_iter((0..70 + cores).map(|_| {
+        let mut reply = app.stream(&format!("/v1/http/web/proxy?{peer}"), &[]);
+        assert_eq!(reply.chunk().unwrap(), b"first ");
+        reply
+    }));
+    assert_eq!(app.get("/v1/http/web/hello").status, 200);
+    release.add();
+    assert_eq!(replies[0].rest(), (b"second".to_vec(), true));
+    up.kill();
+    release.add();
+}
+
 fn kill_during_streams(kills: u64) {
     let next_word = AtomicU64::new(0);
     let peer = peer(move |_, _, answer| {

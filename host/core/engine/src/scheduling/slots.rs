@@ -23,8 +23,8 @@ pub const SLOTS_SHARED: u32 = 64;
 const SLOTS_MAX: u32 = 256;
 /// The number of an agent's calls in queues at which it begins no further attempt. Events wait more cheaply in the ledger.
 const QUEUED_CALLS_MAX: u64 = 256;
-/// The number of an agent's attempts that give back their slots while they wait for HTTP or a timer. Nothing else bounds
-/// the requests that an agent sends to a server.
+/// The number of an agent's attempts that may wait for HTTP or a timer, beyond the number of its slots. Nothing else bounds
+/// the requests that an agent sends to a server. A server that streams may have as many as the host has room for.
 const UNLIMITED_WAITS_MAX: u32 = 64;
 
 /// What a call or an attempt waits for.
@@ -49,6 +49,8 @@ pub enum Shortage {
     Slots,
     /// Many of its calls wait for their turn or for a budget.
     LongQueue,
+    /// Many of its attempts wait for HTTP or a timer.
+    Waits,
     /// The process uses this many bytes of memory, which is its limit.
     Memory(u64),
 }
@@ -86,6 +88,8 @@ struct AgentSlots {
     taken: u32,
     /// Attempts without a slot that wait for something that has no gate.
     unlimited_waits: u32,
+    /// True if it is a server that streams.
+    streams: bool,
     waits: BTreeMap<Wait, u64>,
 }
 
@@ -105,6 +109,10 @@ impl AgentSlots {
 
     const fn waiting(&self) -> u32 {
         self.open.saturating_sub(self.taken)
+    }
+
+    const fn has_many_waits(&self, limit: u32) -> bool {
+        self.unlimited_waits + self.taken >= UNLIMITED_WAITS_MAX.saturating_add(limit)
     }
 
     fn queued_calls(&self) -> u64 {
@@ -209,6 +217,12 @@ impl Slots {
                 Some(Shortage::Memory(capacity.full_bytes))
             }
             _ if open.saturating_sub(waiting) >= limit => Some(Shortage::OwnSlots),
+            Some(agent)
+                if agent.has_many_waits(limit)
+                    && !(agent.streams && capacity.fits_stream(state.kept_instances)) =>
+            {
+                Some(Shortage::Waits)
+            }
             _ if state.taken >= agent.map_or(SLOTS_MAX, AgentSlots::share) => Some(Shortage::Slots),
             _ => None,
         };

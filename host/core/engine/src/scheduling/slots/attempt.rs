@@ -1,6 +1,6 @@
 //! The slot of one attempt.
 
-use super::{HeldSlot, Slots, UNLIMITED_WAITS_MAX, Wait};
+use super::{HeldSlot, Slots, Wait};
 use crate::scheduling::capacity::MemoryUse;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::btree_map::Entry;
@@ -102,6 +102,14 @@ impl AttemptSlot {
         self.change(|state| state.guests += 1);
     }
 
+    /// Notes that the agent is a server that streams, whose attempts are idle for most of their time.
+    pub fn expect_streams(&self) {
+        if let Some(attempt) = &self.0 {
+            let slots = &attempt.slots;
+            slots.change(&attempt.agent, |_, agent| agent.streams = true);
+        }
+    }
+
     /// Prevents that the instances of the attempt are dropped while it waits.
     pub(crate) fn pin(&self) {
         self.change(|state| state.is_pinned = true);
@@ -137,8 +145,7 @@ impl AttemptSlot {
         }
         let has_room = attempt.slots.change(&attempt.agent, |totals, agent| {
             let is_other = end == WaitEnd::Other;
-            let has_room = *totals.kept_instances + state.instances <= capacity.instances
-                && !(is_other && agent.unlimited_waits >= UNLIMITED_WAITS_MAX);
+            let has_room = *totals.kept_instances + state.instances <= capacity.instances;
             if has_room {
                 *totals.kept_instances += state.instances;
                 agent.unlimited_waits += u32::from(is_other);

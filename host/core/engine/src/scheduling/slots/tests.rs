@@ -66,6 +66,26 @@ fn waits_that_no_gate_limits_are_bounded() {
         attempts.push(attempt);
     }
     assert_eq!(attempts.len(), UNLIMITED_WAITS_MAX as usize + 4);
+    for attempt in &attempts {
+        assert!(attempt.enter().now_or_never().is_some());
+        attempt.leave(WaitEnd::Other);
+    }
+}
+
+#[test]
+fn thousands_of_idle_streams_hold_no_slot() {
+    let slots = slots(4096);
+    let mut streams = Vec::new();
+    while slots.shortage("a", None, 4).is_none() {
+        let stream = begin(&slots, "a", 4);
+        stream.expect_streams();
+        stream.leave(WaitEnd::Other);
+        streams.push(stream);
+    }
+    assert_eq!((streams.len(), slots.state().taken), (3072, 0));
+    assert_eq!(slots.shortage("a", None, 4), Some(Shortage::Waits));
+    assert_eq!(slots.shortage("b", None, 4), None);
+    assert!(streams[0].enter().now_or_never().is_some());
 }
 
 #[test]

@@ -392,6 +392,9 @@ impl Router {
         self.running += 1;
         let work = &order.work;
         let slot = self.slots.begin(&work.agent, order.slots);
+        if deployment.streams() {
+            slot.expect_streams();
+        }
         order.shared.slot = slot.clone();
         let (cancel, cancelled) = oneshot::channel();
         let id = work.id;

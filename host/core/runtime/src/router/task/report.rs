@@ -58,6 +58,7 @@ impl Router {
             Some(Shortage::LongQueue) => {
                 "many calls of the agent already wait for their turn or for a budget"
             }
+            Some(Shortage::Waits) => "many attempts of the agent already wait for HTTP or a timer",
             Some(Shortage::OwnSlots) => "the slots of the agent are in use",
             Some(Shortage::Slots) => "the slots of the host are in use",
             None => return None,

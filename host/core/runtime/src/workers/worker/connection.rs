@@ -204,6 +204,9 @@ impl Connection {
             self.outgoing.clone(),
         );
         let slot = self.worker.slots.begin(&deployment.name, slots);
+        if deployment.streams() {
+            slot.expect_streams();
+        }
         task.shared.slot = slot.clone();
         task.shared
             .late
