@@ -47,8 +47,14 @@ impl DoorClient {
     /// Sends a request of HTTP/1.1, whose answer may come in [chunks](DoorReply::chunk).
     #[must_use]
     pub fn stream(&self, path: &str, headers: &[(&str, &str)]) -> DoorReply {
+        DoorReply::read(self.begin_stream(&format!("GET {path}"), headers))
+    }
+
+    /// Like [`DoorClient::begin`], for a request of HTTP/1.1.
+    #[must_use]
+    pub fn begin_stream(&self, line: &str, headers: &[(&str, &str)]) -> TcpStream {
         let headers = [headers, &[("connection", "close")]].concat();
-        DoorReply::read(self.write(&format!("GET {path} HTTP/1.1"), &headers, ""))
+        self.write(&format!("{line} HTTP/1.1"), &headers, "")
     }
 
     /// The same for a request with a body.

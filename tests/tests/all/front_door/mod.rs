@@ -17,6 +17,7 @@ pub(crate) mod served;
 pub(crate) mod streams;
 mod tokens;
 mod transcripts;
+mod unread;
 pub(crate) mod wasi3;
 mod webhooks;
 

@@ -24,6 +24,8 @@ pub const PIECE: &str = "piece";
 pub const REQUEST_BODY_BYTES_MAX: usize = 700 << 10;
 /// The header in which a server learns the user of its flow. Only the host sets it.
 pub const USER_HEADER: &str = "manes-user";
+/// The header with the part of the client's path that a server does not see. The front door adds it to each request.
+pub const PREFIX_HEADER: &str = "x-forwarded-prefix";
 /// The headers that belong to one connection. A server can neither read nor set them.
 pub const CONNECTION_HEADERS: [&str; 9] = [
     "connection",
@@ -51,6 +53,15 @@ pub struct Request {
     /// True if the sender takes the response in pieces.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stream: bool,
+}
+
+impl Request {
+    /// True if it has come through the front door, and no other request can join it.
+    #[must_use]
+    pub fn needs_its_connection(&self) -> bool {
+        let has = |wanted: &str| self.headers.iter().any(|(name, _)| name == wanted);
+        has(PREFIX_HEADER) && !has("idempotency-key")
+    }
 }
 
 impl Default for Request {

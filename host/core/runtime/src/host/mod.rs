@@ -41,6 +41,7 @@ mod retry;
 mod rollback;
 mod run;
 pub mod schedules;
+mod served;
 mod service;
 mod snapshots;
 mod submissions;

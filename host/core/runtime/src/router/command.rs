@@ -8,7 +8,7 @@ use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use manes_api::AgentView;
 use manes_engine::deploy::Deployment;
 use manes_engine::shared::spending::SharedSpending;
-use manes_format::ids::{ActivationId, Digest, FlowId};
+use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_format::record::Record;
 use manes_ledger::LedgerError;
 use manes_policy::topic::{Pattern, Topic};
@@ -16,6 +16,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use thiserror::Error;
 use tokio::sync::oneshot;
+
+/// A request that has come through the front door to a server.
+#[derive(Debug, Clone)]
+pub struct ServedRequest {
+    /// The name of the server.
+    pub agent: String,
+    pub flow: FlowId,
+    pub event: EventKey,
+    pub client: String,
+    /// True if the client takes the response in pieces.
+    pub streams: bool,
+}
 
 /// Commands that other parts of the host send to the router. The set is closed.
 #[derive(Debug)]
@@ -110,6 +122,8 @@ pub enum RouterCommand {
         /// Channel for the answer.
         reply: oneshot::Sender<Option<FullQueue>>,
     },
+    /// Nobody can read the response to this request any more.
+    ClientLeft(ServedRequest),
     /// Everything is deployed, so attempts may start.
     Begin,
     /// Stops the router after the running attempts have ended.

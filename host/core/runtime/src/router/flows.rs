@@ -29,6 +29,8 @@ struct OpenFlow {
     has_written: bool,
     /// True if it has begun after a restore, but may also have run in the records that were lost.
     may_be_repeated: bool,
+    /// True once its response has begun to stream.
+    has_streamed: bool,
 }
 
 impl OpenFlows {
@@ -63,6 +65,20 @@ impl OpenFlows {
         if let Some(open) = self.open.get_mut(flow) {
             open.has_written = true;
         }
+    }
+
+    pub(super) fn note_stream(&mut self, flow: &FlowId) {
+        if let Some(open) = self.open.get_mut(flow) {
+            open.has_streamed = true;
+        }
+    }
+
+    pub(super) fn has_streamed(&self, flow: &FlowId) -> bool {
+        self.open.get(flow).is_some_and(|open| open.has_streamed)
+    }
+
+    pub(super) fn has_written(&self, flow: &FlowId) -> bool {
+        self.open.get(flow).is_some_and(|open| open.has_written)
     }
 
     /// True if the flow has a workflow, and any of its agents has written.

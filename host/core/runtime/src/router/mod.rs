@@ -20,7 +20,7 @@ mod task;
 mod tests;
 mod view;
 
-pub use command::{RouterCommand, RouterError};
+pub use command::{RouterCommand, RouterError, ServedRequest};
 pub use manes_api::AgentView;
 pub(crate) use recent::RecentAttempts;
 pub use routes::Routes;

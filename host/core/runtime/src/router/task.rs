@@ -6,6 +6,7 @@ mod dispatch;
 mod held;
 mod records;
 mod report;
+mod unread;
 mod workers;
 
 use super::command::{RouterCommand, RouterError};
@@ -62,6 +63,7 @@ struct Router {
     left_open: VecDeque<(AttemptId, String)>,
     /// Those of them that wait for the outcomes of their writes.
     held: held::HeldAttempts,
+    unread: unread::UnreadRequests,
     /// The running attempts of this host. An attempt is cancelled when its sender is used or dropped.
     attempts: HashMap<ActivationId, (u64, oneshot::Sender<AfterEnd>)>,
     /// The agents for whose queue a task is reading the ledger.
@@ -250,6 +252,7 @@ pub fn start(
         open,
         left_open: VecDeque::new(),
         held: held::HeldAttempts::default(),
+        unread: unread::UnreadRequests::default(),
         attempts: HashMap::new(),
         refilling: HashSet::new(),
         pieces,
@@ -430,6 +433,7 @@ impl Router {
         self.offers_until
             .take_if(|until| self.begun || *until <= tokio::time::Instant::now());
         self.sweep()?;
+        self.check_unread()?;
         let expired = self.state.wake(self.context.system.clock.now_ns());
         self.expire(&expired);
         self.continue_left_open()?;
@@ -459,7 +463,7 @@ impl Router {
     }
 
     fn until_next(&self) -> Duration {
-        let waits = self.offers_until.is_some() || !self.held.is_empty();
+        let waits = self.offers_until.is_some() || !self.held.is_empty() || !self.unread.is_empty();
         if self.is_full || self.lacks_memory || self.stopping.is_some() || waits {
             return CHECK_INTERVAL;
         }
@@ -524,22 +528,8 @@ impl Router {
                 let asking = asking.map(|(work, about)| (work.clone(), about));
                 drop(reply.send(asking));
             }
-            RouterCommand::Begin => {
-                self.begun = true;
-                for activation in std::mem::take(&mut self.open) {
-                    let Some(work) = self.state.works.get(&activation) else {
-                        continue;
-                    };
-                    let number = work.attempt;
-                    let name = work.agent.clone();
-                    if let Some(agent) = self.state.agents.get_mut(&name) {
-                        agent.run(work);
-                    }
-                    let attempt = AttemptId { activation, number };
-                    self.left_open.push_back((attempt, name));
-                }
-                self.hold_open_writes()?;
-            }
+            RouterCommand::ClientLeft(request) => self.client_left(request)?,
+            RouterCommand::Begin => self.let_attempts_start()?,
             RouterCommand::RestoredAt(reply) => {
                 let _is_received = reply.send(self.state.restored_at);
             }
@@ -559,6 +549,24 @@ impl Router {
             }
         }
         Ok(())
+    }
+
+    fn let_attempts_start(&mut self) -> Result<(), RouterError> {
+        self.begun = true;
+        for activation in std::mem::take(&mut self.open) {
+            let Some(work) = self.state.works.get(&activation) else {
+                continue;
+            };
+            let number = work.attempt;
+            let name = work.agent.clone();
+            if let Some(agent) = self.state.agents.get_mut(&name) {
+                agent.run(work);
+            }
+            let attempt = AttemptId { activation, number };
+            self.left_open.push_back((attempt, name));
+        }
+        self.hold_open_writes()?;
+        self.end_inherited_requests()
     }
 
     /// Registers the code of a deployment. Drops older deployments of the same agent, except the

@@ -1,6 +1,7 @@
 //! `/v1/http/TOPIC/…`: a request becomes the event of a `wasi:http` component, and the event that it emits becomes the response.
 
 mod pieces;
+mod reader;
 mod request;
 mod response;
 
@@ -9,6 +10,8 @@ pub(crate) use request::{
 };
 pub(crate) use response::BreaksOff;
 
+use crate::connection::failed;
+use crate::departure::client_left;
 use crate::error::RouteError;
 use crate::handlers::events::{self, Submitted};
 use crate::principal::{Access, Admitting, DASHBOARD, Principal};
@@ -17,15 +20,18 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
+use http::request::Parts;
 use http::{StatusCode, Version};
 use manes_api::{ErrorCode, SubmitRequest};
 use manes_engine::content::event::Event;
 use manes_engine::content::http::{self as content, STREAM_SETTING, response_topic};
 use manes_policy::topic::Topic;
-use manes_runtime::host::lacks;
+use manes_runtime::host::{Host, lacks};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
+use manes_runtime::router::ServedRequest;
 use pieces::{Attempt, Pieces};
+use reader::Reader;
 use request::Address;
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,22 +91,74 @@ async fn serve(
         let error = RouteError::new(ErrorCode::Unusable, format!("{agent} waits for {why}"));
         return Ok((StatusCode::SERVICE_UNAVAILABLE, error).into_response());
     }
-    let advice = match event.id {
-        Some(_) => "a request with the same Idempotency-Key waits for it again",
-        None => "GET /v1/flows/FLOW shows its response later",
+    // In a task of its own, so that each recorded request has its reader, however early the client leaves.
+    let recording = record(state.host.clone(), client.clone(), event, agent, streams);
+    let recorded = match tokio::spawn(recording).await {
+        Ok(recorded) => recorded?,
+        Err(panic) => return Ok(failed(&panic)),
     };
+    let flow = recorded.request.flow.to_string();
+    let answer = answer(&state, &client, recorded, (&address, &head)).await;
+    Ok(([("manes-flow", flow)], answer).into_response())
+}
+
+/// A request whose event is in the ledger.
+struct Recorded {
+    submitted: Submitted,
+    request: ServedRequest,
+    /// `None` if another request with the same `Idempotency-Key` can join it.
+    reader: Option<Reader>,
+}
+
+async fn record(
+    host: Arc<Host>,
+    client: Principal,
+    event: SubmitRequest,
+    agent: String,
+    streams: bool,
+) -> Result<Recorded, RouteError> {
     let is_repeatable = event.id.is_some();
-    let submitted = events::record_awaited(&state.host, &client, event).await?;
-    let (host, receipt) = (&state.host, submitted.receipt);
+    let submitted = events::record_awaited(&host, &client, event).await?;
+    let request = ServedRequest {
+        agent,
+        flow: submitted.receipt.flow,
+        event: submitted.receipt.key,
+        client: client.name.to_string(),
+        streams,
+    };
+    Ok(Recorded {
+        reader: (!is_repeatable).then(|| Reader::new(host, request.clone())),
+        submitted,
+        request,
+    })
+}
+
+/// Waits for the response, or for the beginning of its stream.
+async fn answer(
+    state: &HostState,
+    client: &Principal,
+    Recorded {
+        submitted,
+        request,
+        reader,
+    }: Recorded,
+    (address, head): (&Address, &Parts),
+) -> Result<Response, RouteError> {
+    let (host, receipt, topic) = (&state.host, submitted.receipt, &address.topic);
+    let agent = &request.agent;
+    let advice = match reader {
+        None => "a request with the same Idempotency-Key waits for it again",
+        Some(_) => "GET /v1/flows/FLOW shows what becomes of it",
+    };
     let unfinished = |why: &str| {
-        let message = format!("flow {} {why}, and goes on; {advice}", receipt.flow.short());
+        let message = format!("flow {} {why}; {advice}", receipt.flow.short());
         (
             StatusCode::GATEWAY_TIMEOUT,
             RouteError::new(ErrorCode::TooSlow, message),
         )
             .into_response()
     };
-    let look = || emitted(&state, &submitted, &agent, topic);
+    let look = || emitted(state, &submitted, agent, topic);
     // Other agents can listen to the request or the response, and the client does not wait for them.
     let early = async {
         let mut pause = FIRST_LOOK;
@@ -113,30 +171,31 @@ async fn serve(
         }
     };
     let pieces = || Pieces::new(state.clone(), client.clone(), receipt, agent.clone());
-    let answer = async {
-        let open = tokio::select! {
-            begun = async { Box::pin(pieces().begun()).await }, if streams => {
-                let (response, pieces) = begun?;
-                return response::for_client(response, Some(pieces.body(!is_repeatable)), &address, &head);
-            }
-            ended = host.flow_ended(&receipt) => ended.map(|()| None)?,
-            () = early, if has_listeners(&submitted, topic) => None,
-            Ok(()) = host.flow_needs_answer(&receipt) => Some("waits for people"),
-            () = sleep(WAIT_MAX) => Some("has not ended in time"),
-        };
-        match (look().await, open) {
-            (Err(_), Some(why)) => Ok(unfinished(why)),
-            (emitted, _) => {
-                let (response, attempt) = emitted?;
-                let pieces = response
-                    .body
-                    .is_none()
-                    .then(|| pieces().of(attempt).body(false));
-                response::for_client(response, pieces, &address, &head)
-            }
+    let open = tokio::select! {
+        begun = async { Box::pin(pieces().begun()).await }, if request.streams => {
+            let (response, pieces) = begun?;
+            return response::for_client(response, Some(pieces.body(reader)), address, head);
         }
+        ended = host.flow_ended(&receipt) => ended.map(|()| None)?,
+        () = early, if has_listeners(&submitted, topic) => None,
+        Ok(()) = host.flow_needs_answer(&receipt) => Some("waits for people"),
+        () = sleep(WAIT_MAX) => Some("has not ended in time"),
+        () = client_left() => return Ok(unfinished("has lost its client")),
     };
-    Ok(([("manes-flow", receipt.flow.to_string())], answer.await).into_response())
+    match (look().await, open) {
+        (Err(_), Some(why)) => Ok(unfinished(why)),
+        (emitted, _) => {
+            let (response, attempt) = emitted?;
+            if let Some(reader) = reader {
+                reader.finish();
+            }
+            let pieces = response
+                .body
+                .is_none()
+                .then(|| pieces().of(attempt).body(None));
+            response::for_client(response, pieces, address, head)
+        }
+    }
 }
 
 /// The name of the agent that serves a topic, and whether it streams.

@@ -3,6 +3,7 @@
 use super::RouterState;
 use crate::activation::open_activations::{ActivationPhase, OpenActivation};
 use crate::activation::undoing;
+use manes_engine::content::http::RESPONSE;
 use manes_engine::recorded::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
@@ -60,6 +61,9 @@ impl RouterState {
             work.add_call(entry);
             let envelope = &entry.envelope;
             let function = envelope.function.as_deref().unwrap_or_default();
+            if function.starts_with(RESPONSE) {
+                self.flows.note_stream(&work.flow);
+            }
             if envelope.kind() == RecordKind::Intent
                 && envelope.parent.is_none()
                 && envelope.is_write()

@@ -63,9 +63,18 @@ impl RouterState {
     }
 
     /// True if a workflow has written in the flow, or if the flow has an open question. Every host gets the same answer from the same records.
-    fn outlives_client(&self, flow: &FlowId) -> bool {
+    #[must_use]
+    pub fn outlives_client(&self, flow: &FlowId) -> bool {
         let mut asking = self.asking.iter().filter_map(|id| self.asking(id));
         self.flows.has_writing_workflow(flow) || asking.any(|(work, _)| work.flow == *flow)
+    }
+
+    /// True if the end of a streaming server's activation abandons nothing halfway: its response has begun, or it has neither
+    /// written nor asked.
+    #[must_use]
+    pub fn only_streams(&self, work: &OpenActivation) -> bool {
+        self.flows.has_streamed(&work.flow)
+            || (!self.flows.has_written(&work.flow) && work.earlier.is_empty())
     }
 
     /// `None` if the flow is not open.

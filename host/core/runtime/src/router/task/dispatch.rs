@@ -239,7 +239,10 @@ impl Router {
     pub(super) fn continue_left_open(&mut self) -> Result<(), RouterError> {
         self.release_held();
         while self.begun && self.stopping.is_none() && self.slots.has_free() {
-            let next = self.left_open.iter().position(|(id, _)| !self.is_held(id));
+            let next = self
+                .left_open
+                .iter()
+                .position(|(id, _)| !self.is_held(id) && !self.awaits_cancellation(&id.activation));
             let Some((AttemptId { activation, number }, agent)) =
                 next.and_then(|next| self.left_open.remove(next))
             else {

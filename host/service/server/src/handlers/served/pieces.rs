@@ -3,6 +3,7 @@
 //! Only durable records are read, so a client never has a byte that the ledger could lose. The ledger is also the buffer for a slow client.
 
 use super::WAIT_MAX;
+use super::reader::Reader;
 use crate::error::RouteError;
 use crate::principal::Principal;
 use crate::state::HostState;
@@ -224,13 +225,19 @@ impl Pieces {
         }
     }
 
-    /// A body that ends only after the commit, and otherwise breaks off. With `cancels`, a client that leaves cancels the flow.
-    pub(super) fn body(self, cancels: bool) -> Body {
-        let sending = Sending(Some(self), cancels);
+    /// A body that ends only after the commit, and otherwise breaks off. A `reader` that leaves cancels the flow.
+    pub(super) fn body(self, reader: Option<Reader>) -> Body {
+        let sending = Sending(Some(self), reader);
         Body::from_stream(stream::unfold(sending, async |mut sending| {
             let piece = sending.0.as_mut()?.next_piece().await;
             if !matches!(piece, Ok(Some(_))) {
                 sending.0 = None;
+                // After a failure, nobody can read the response of a retry.
+                if let Some(reader) = sending.1.take()
+                    && piece.is_ok()
+                {
+                    reader.finish();
+                }
                 // The connection gets the earlier pieces before an error closes it.
                 tokio::task::yield_now().await;
             }
@@ -238,7 +245,8 @@ impl Pieces {
         }))
     }
 
-    async fn cancel(mut self) {
+    /// If the flow outlives its client for now, the reader ends the stream later.
+    async fn cancel(mut self, _reader: Reader) {
         let flow = self.cursor.receipt.flow;
         let rest = async { while let Ok(Some(_)) = self.next_piece().await {} };
         if timeout(GRACE, rest).await.is_err()
@@ -253,13 +261,15 @@ impl Pieces {
     }
 }
 
-/// The pieces until the last one is sent, and whether dropping them cancels the flow.
-struct Sending(Option<Pieces>, bool);
+/// The pieces until the last one is sent, and the client whose leaving cancels the flow.
+struct Sending(Option<Pieces>, Option<Reader>);
 
 impl Drop for Sending {
     fn drop(&mut self) {
-        if let (Some(pieces), true, Ok(runtime)) = (self.0.take(), self.1, Handle::try_current()) {
-            runtime.spawn(pieces.cancel());
+        if let (Some(pieces), Some(reader), Ok(runtime)) =
+            (self.0.take(), self.1.take(), Handle::try_current())
+        {
+            runtime.spawn(pieces.cancel(reader));
         }
     }
 }

@@ -7,7 +7,8 @@ use http::request::Parts;
 use http::{HeaderName, header};
 use manes_api::ErrorCode;
 use manes_engine::content::http::{
-    CONNECTION_HEADERS, Octets, REQUEST_BODY_BYTES_MAX, Request, USER_HEADER, fields_bytes,
+    CONNECTION_HEADERS, Octets, PREFIX_HEADER, REQUEST_BODY_BYTES_MAX, Request, USER_HEADER,
+    fields_bytes,
 };
 use manes_engine::limits::HTTP_FIELDS_BYTES_MAX;
 use manes_policy::topic::Topic;
@@ -26,7 +27,6 @@ const OF_ONE_TRY: [&str; 9] = [
     "cf-ray",
     "x-stainless-retry",
 ];
-const PREFIX: &str = "x-forwarded-prefix";
 /// The room for the header with the user, which the host adds later.
 const USER_BYTES: usize = 1024;
 
@@ -123,7 +123,7 @@ pub(super) async fn data(
             || CREDENTIALS
                 .iter()
                 .chain(&CONNECTION_HEADERS)
-                .chain(&[USER_HEADER, PREFIX, super::WHOLE])
+                .chain(&[USER_HEADER, PREFIX_HEADER, super::WHOLE])
                 .any(|withheld| name == withheld)
     };
     let headers = head
@@ -132,7 +132,7 @@ pub(super) async fn data(
         .filter(|(name, _)| !is_withheld(name))
         .map(|(name, value)| (name.as_str(), value.as_bytes()));
     let mut headers: Vec<_> = headers
-        .chain([(PREFIX, address.prefix.as_bytes())])
+        .chain([(PREFIX_HEADER, address.prefix.as_bytes())])
         .map(|(name, value)| (name.to_owned(), Octets(value.to_vec())))
         .collect();
     if head.headers.contains_key("idempotency-key") {

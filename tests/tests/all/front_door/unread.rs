@@ -1,0 +1,103 @@
+//! Goal: a server does no work that nobody can read, but abandons no write halfway.
+
+use super::streams::{ended, peer, served};
+use super::{LISTEN, start};
+use crate::cli::cmd::until;
+use crate::cli::desk::Desk;
+use crate::models::mock::{Mock, Reply};
+use crate::users::manes;
+use crate::waiting::Counter;
+use manes_tests::door::DoorClient;
+use std::thread::sleep;
+use std::time::Duration;
+
+/// A server whose answers never end.
+fn feed() -> String {
+    peer(|_, _, answer| {
+        loop {
+            answer.say("tick ")?;
+            sleep(Duration::from_millis(200));
+        }
+    })
+}
+
+fn until_server_has(desk: &Desk, running: u64, queued: u64) {
+    until("the work of the server", || {
+        let agent = manes(desk, "agents").json()["agents"][0].take();
+        (agent["running"] == running && agent["queued"] == queued).then_some(())
+    });
+}
+
+#[test]
+fn a_client_that_leaves_before_the_first_piece_ends_a_read_but_not_a_write() {
+    let (asked, release) = (Counter::default(), Counter::default());
+    let (counted, held) = (asked.clone(), release.clone());
+    let bank = Mock::new(move |_| {
+        counted.add();
+        held.reach(1);
+        Reply::json(200, "paid")
+    });
+    let address = bank.address.trim_start_matches("http://");
+    let desk = served("site", address, "limits = { deadline_ms = 900000 }");
+    let (_up, app) = start(&desk);
+    let clients = ["POST", "GET"]
+        .map(|method| app.begin_stream(&format!("{method} /v1/http/web/proxy?{address}"), &[]));
+    asked.reach(2);
+    drop(clients);
+    until_server_has(&desk, 1, 0);
+    release.add();
+    until_server_has(&desk, 0, 0);
+    assert_eq!(
+        manes(&desk, "log --kind cancel --json")
+            .ok()
+            .json_lines()
+            .len(),
+        1
+    );
+}
+
+#[test]
+fn a_queued_request_is_dropped_with_its_client_unless_it_has_a_key() {
+    let bank = Mock::new(|_| Reply::json(200, "paid"));
+    let address = bank.address.trim_start_matches("http://");
+    let desk = served("site", address, "");
+    let (_up, app) = start(&desk);
+    manes(&desk, "pause web").ok();
+    let (line, key) = (
+        format!("POST /v1/http/web/proxy?{address}"),
+        [("idempotency-key", "k")],
+    );
+    let clients = [
+        app.begin(&line, &key, ""),
+        app.begin(&line, &[], ""),
+        app.begin_stream(&line, &[]),
+    ];
+    until_server_has(&desk, 0, 3);
+    drop(clients);
+    until_server_has(&desk, 0, 1);
+    manes(&desk, "resume web").ok();
+    assert_eq!(app.send(&line, &key, "").text(), "paid");
+    assert_eq!(bank.requests().len(), 1);
+    manes(&desk, "verify").ok();
+}
+
+#[test]
+fn the_next_host_ends_the_streams_and_queued_requests_of_the_last_one() {
+    let peer = feed();
+    let desk = served("site", &peer, "concurrency = 1");
+    let (up, app) = start(&desk);
+    let path = format!("/v1/http/web/proxy?{peer}");
+    let reply = app.stream(&path, &[]);
+    manes(&desk, "pause web").ok();
+    let _queued = app.begin(&format!("GET {path}"), &[], "");
+    until_server_has(&desk, 1, 1);
+    up.kill();
+    let up = desk.up_with(&LISTEN);
+    until_server_has(&desk, 0, 0);
+    let flow = ended(&desk, &reply);
+    assert_eq!(flow["activations"].as_array().unwrap().len(), 1, "{flow}");
+    assert_eq!(flow["activations"][0]["status"], "cancelled");
+    manes(&desk, "resume web").ok();
+    let app = DoorClient::new(&up.ready, &app.token);
+    assert_eq!(app.get("/v1/http/web/hello").status, 200);
+}
