@@ -7,7 +7,7 @@ use crate::cli::desk::Desk;
 use crate::models::mock::{Mock, Reply};
 use crate::users::manes;
 use crate::waiting::Counter;
-use manes_tests::door::DoorClient;
+use manes_tests::door::{DoorClient, DoorReply};
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -100,4 +100,25 @@ fn the_next_host_ends_the_streams_and_queued_requests_of_the_last_one() {
     manes(&desk, "resume web").ok();
     let app = DoorClient::new(&up.ready, &app.token);
     assert_eq!(app.get("/v1/http/web/hello").status, 200);
+}
+
+#[test]
+fn an_overloaded_server_refuses_requests_that_it_has_not_begun() {
+    let peer = feed();
+    let desk = served("site", &peer, "concurrency = 1");
+    let (_up, app) = start(&desk);
+    let stream = app.stream(&format!("/v1/http/web/proxy?{peer}"), &[]);
+    let (line, key) = ("GET /v1/http/web/hello", [("idempotency-key", "k")]);
+    let patient = app.begin(line, &key, "");
+    until_server_has(&desk, 1, 1);
+    let error = app.send(line, &[], "").json(429).to_string();
+    assert!(error.contains("queue_max"), "{error}");
+    let at_once = app.send(line, &[], "");
+    assert!(at_once.status == 429 && !at_once.headers.contains_key("manes-flow"));
+    let joined = app.begin(line, &key, "");
+    drop(stream);
+    for client in [patient, joined] {
+        assert_eq!(DoorReply::read(client).status, 200);
+    }
+    assert_eq!(app.send(line, &[], "").status, 200);
 }

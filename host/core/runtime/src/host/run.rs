@@ -594,7 +594,7 @@ impl Host {
     }
 
     /// Like [`Host::send`], for a command that changes nothing and that every request needs.
-    async fn consult(&self, command: RouterCommand) -> Result<(), HostError> {
+    pub(super) async fn consult(&self, command: RouterCommand) -> Result<(), HostError> {
         match self.shortcut.execute(command) {
             Some(command) => self.send(command).await,
             None => Ok(()),

@@ -124,6 +124,18 @@ pub enum RouterCommand {
     },
     /// Nobody can read the response to this request any more.
     ClientLeft(ServedRequest),
+    /// True if a server should get no further request.
+    IsOverloaded {
+        agent: String,
+        /// Channel for the answer.
+        reply: oneshot::Sender<bool>,
+    },
+    /// Drops a request that has waited too long in the queue. The reply is false if it goes on.
+    Refuse {
+        request: ServedRequest,
+        /// Channel for the answer.
+        reply: oneshot::Sender<bool>,
+    },
     /// Everything is deployed, so attempts may start.
     Begin,
     /// Stops the router after the running attempts have ended.

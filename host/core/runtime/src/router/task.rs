@@ -4,6 +4,7 @@
 mod backlog;
 mod dispatch;
 mod held;
+mod overload;
 mod records;
 mod report;
 mod unread;
@@ -529,6 +530,12 @@ impl Router {
                 drop(reply.send(asking));
             }
             RouterCommand::ClientLeft(request) => self.client_left(request)?,
+            RouterCommand::IsOverloaded { agent, reply } => {
+                let _is_received = reply.send(self.is_overloaded(&agent)?);
+            }
+            RouterCommand::Refuse { request, reply } => {
+                let _is_received = reply.send(self.refuse(&request)?);
+            }
             RouterCommand::Begin => self.let_attempts_start()?,
             RouterCommand::RestoredAt(reply) => {
                 let _is_received = reply.send(self.state.restored_at);

@@ -91,6 +91,13 @@ async fn serve(
         let error = RouteError::new(ErrorCode::Unusable, format!("{agent} waits for {why}"));
         return Ok((StatusCode::SERVICE_UNAVAILABLE, error).into_response());
     }
+    if state.host.is_overloaded(&agent).await? {
+        // A request that joins an earlier one needs no place in the queue.
+        let earlier = (event.id.as_ref()).map(|id| state.host.submitted(&client.name, id));
+        if earlier.transpose()?.flatten().is_none() {
+            return Err(overloaded(&agent));
+        }
+    }
     // In a task of its own, so that each recorded request has its reader, however early the client leaves.
     let recording = record(state.host.clone(), client.clone(), event, agent, streams);
     let recorded = match tokio::spawn(recording).await {
@@ -172,6 +179,9 @@ async fn answer(
     };
     let pieces = || Pieces::new(state.clone(), client.clone(), receipt, agent.clone());
     let open = tokio::select! {
+        // A refusal also ends the flow, so it has to be seen first.
+        biased;
+        Ok(()) = host.request_refused(&request), if reader.is_some() => return Err(overloaded(agent)),
         begun = async { Box::pin(pieces().begun()).await }, if request.streams => {
             let (response, pieces) = begun?;
             return response::for_client(response, Some(pieces.body(reader)), address, head);
@@ -196,6 +206,14 @@ async fn answer(
             response::for_client(response, pieces, address, head)
         }
     }
+}
+
+fn overloaded(agent: &str) -> RouteError {
+    let message = format!(
+        "{agent} is overloaded, and has not begun this request; repeat it later. `manes agents` shows what holds the server up, \
+         and `limits = {{ queue_max = 1000 }}` in its section lets requests wait longer"
+    );
+    RouteError::new(ErrorCode::Busy, message)
 }
 
 /// The name of the agent that serves a topic, and whether it streams.
