@@ -122,3 +122,20 @@ fn an_overloaded_server_refuses_requests_that_it_has_not_begun() {
     }
     assert_eq!(app.send(line, &[], "").status, 200);
 }
+
+#[test]
+fn open_streams_do_not_keep_a_host_from_stopping() {
+    let peer = feed();
+    let desk = served("site", &peer, "");
+    let (up, app) = start(&desk);
+    let path = format!("/v1/http/web/proxy?{peer}");
+    let replies = [
+        app.stream(&path, &[]),
+        app.stream(&path, &[("idempotency-key", "k")]),
+    ];
+    assert_eq!(up.terminate().code, Some(0));
+    for mut reply in replies {
+        assert!(!reply.rest().1);
+    }
+    manes(&desk, "verify").ok();
+}

@@ -279,6 +279,13 @@ impl Workers {
         }
     }
 
+    /// The activations whose attempts a worker runs.
+    pub(super) fn activations_of(&self, worker: u128) -> Vec<ActivationId> {
+        let state = self.by_id.get(&worker).into_iter();
+        let attempts = state.flat_map(|state| state.attempts.values());
+        attempts.map(|attempt| attempt.id.activation).collect()
+    }
+
     /// True if a worker runs an attempt of this activation.
     pub(super) fn run_attempt_of(&self, id: &ActivationId) -> bool {
         self.attempts().any(|attempt| attempt.id.activation == *id)

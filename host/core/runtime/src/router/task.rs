@@ -44,6 +44,8 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Time that running attempts have to end when a host without disk space is stopped.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time that streams have to end when their host stops.
+const STREAMS_GRACE: Duration = Duration::from_secs(10);
 /// Time in which a host that takes over usually begins. That can also take for ever, or wait for a cancelled attempt itself.
 const OFFERS_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of commands that may wait.
@@ -92,6 +94,8 @@ struct Router {
     handed_over: Option<oneshot::Sender<()>>,
     /// Time at which the router was told to stop.
     stopping: Option<tokio::time::Instant>,
+    /// The time from which streams no longer keep this host from stopping.
+    streams_end: Option<tokio::time::Instant>,
     /// True while a queue is at least half full. Submissions must then check whether there is room.
     crowded: Arc<AtomicBool>,
     /// True if the ledger had no space at the last dispatch.
@@ -265,6 +269,7 @@ pub fn start(
         hands_over: false,
         handed_over: None,
         stopping: None,
+        streams_end: None,
         crowded: crowded.clone(),
         is_full: false,
         shared: Weak::new(),
@@ -365,8 +370,33 @@ impl Router {
             .stopping
             .is_some_and(|since| since.elapsed() > STOP_TIMEOUT);
         self.stopping.is_some()
-            && ((self.running == 0 && self.may_leave_workers())
+            && ((self.has_finished_attempts() && self.may_leave_workers())
                 || (patience && self.context.ledger.is_stuck()))
+    }
+
+    /// True if no attempt runs on this host, apart from streams whose time is over. A stream may never end, so it is left to the
+    /// next host, which cancels it unless its client can join it again.
+    fn has_finished_attempts(&self) -> bool {
+        let is_over = |end| end <= tokio::time::Instant::now();
+        if !self.streams_end.is_some_and(is_over) {
+            return self.running == 0;
+        }
+        let works = self
+            .attempts
+            .keys()
+            .filter_map(|id| self.state.works.get(id));
+        let streams = works.filter(|work| {
+            let deployment = self.prepared.get(&work.deployment);
+            deployment.is_some_and(|deployment| deployment.streams())
+                && self.state.only_streams(work)
+        });
+        streams.count() >= self.running as usize
+    }
+
+    fn begin_to_stop(&mut self) {
+        self.slots.close();
+        self.streams_end
+            .get_or_insert(tokio::time::Instant::now() + STREAMS_GRACE);
     }
 
     fn read(&mut self) -> Result<Vec<RouterAction>, RouterError> {
@@ -465,7 +495,7 @@ impl Router {
 
     fn until_next(&self) -> Duration {
         let waits = self.offers_until.is_some() || !self.held.is_empty() || !self.unread.is_empty();
-        if self.is_full || self.lacks_memory || self.stopping.is_some() || waits {
+        if self.is_full || self.lacks_memory || self.streams_end.is_some() || waits {
             return CHECK_INTERVAL;
         }
         let now = self.context.system.clock.now_ns();
@@ -546,11 +576,11 @@ impl Router {
             }
             RouterCommand::HandOver(waiting) => {
                 (self.hands_over, self.handed_over) = (true, Some(waiting));
-                self.slots.close();
+                self.begin_to_stop();
             }
             RouterCommand::Stop => {
                 self.stopping = Some(tokio::time::Instant::now());
-                self.slots.close();
+                self.begin_to_stop();
                 // Callers that wait for a flow get the error that the host has stopped.
                 self.waiters.clear();
             }

@@ -3,7 +3,7 @@
 //! A request that still waits in the queue is dropped. A stream is cancelled, but a request that has written or asked goes on until
 //! its response begins to stream, so it is never abandoned halfway. A plain response that has begun is always finished.
 
-use super::Router;
+use super::{Router, STREAMS_GRACE};
 use crate::activation::undoing::AfterEnd;
 use crate::router::command::{RouterError, ServedRequest};
 use manes_engine::content::event::Event;
@@ -64,6 +64,20 @@ impl Router {
         for (index, agent, flow) in inherited {
             if let Some(request) = self.recorded_request(agent, flow, index)? {
                 self.end_unread(request, Duration::ZERO)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the streams of a worker that stops, which would otherwise wait for them.
+    pub(super) fn end_streams_of(&mut self, worker: u128) -> Result<(), RouterError> {
+        for id in self.workers.activations_of(worker) {
+            let work = self.state.works.get(&id);
+            if let Some(work) = work.filter(|work| work.generation == 0 && self.serves(&work.agent))
+                && let Some(request) =
+                    self.recorded_request(work.agent.clone(), work.flow, work.index)?
+            {
+                self.end_unread(request, STREAMS_GRACE)?;
             }
         }
         Ok(())

@@ -44,7 +44,10 @@ impl Router {
                 is_ready,
             } => self.workers.prepared(worker, deployment, is_ready),
             WorkerEvent::Began(ticket) => self.workers.began(worker, &ticket),
-            WorkerEvent::Leaving => self.workers.leave(worker),
+            WorkerEvent::Leaving => {
+                self.workers.leave(worker);
+                self.end_streams_of(worker)?;
+            }
             WorkerEvent::Left => self.left_open.extend(self.workers.remove(worker)),
             WorkerEvent::Ended(ticket, result) => {
                 match (self.workers.ended(worker, &ticket), result) {
@@ -134,7 +137,8 @@ impl Router {
     /// Tells a host that hands over when it can stop without holding up new work.
     pub(super) fn check_handover(&mut self) {
         if self.hands_over
-            && (!self.workers.are_available() || (self.running == 0 && self.workers.is_own_idle()))
+            && (!self.workers.are_available()
+                || (self.has_finished_attempts() && self.workers.is_own_idle()))
         {
             self.handed_over = None;
         }

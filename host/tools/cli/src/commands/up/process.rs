@@ -17,9 +17,12 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep_until};
 
 /// Time between two checks of the router, or of the running attempts.
 pub(super) const WATCH: Duration = Duration::from_millis(250);
+/// The time after which a host that stops leaves its attempts to the next one. A model has as long for an answer.
+const STOP_MAX: Duration = Duration::from_secs(600);
 pub(super) const STOPPING: &str =
     "stopping: running attempts finish first; a second Ctrl-C leaves them to the next host";
 
@@ -137,6 +140,8 @@ impl ClientServer {
 pub(super) struct Signals {
     interrupt: Signal,
     terminate: Signal,
+    /// The time of the first signal.
+    first: Option<Instant>,
 }
 
 impl Signals {
@@ -145,14 +150,18 @@ impl Signals {
         Ok(Self {
             interrupt: listen(SignalKind::interrupt())?,
             terminate: listen(SignalKind::terminate())?,
+            first: None,
         })
     }
 
-    /// Waits for the next signal.
+    /// Waits for the next signal. After the first one, the end of the time for a stop counts as another.
     pub(super) async fn next(&mut self) {
+        let end = self.first.unwrap_or_else(Instant::now) + STOP_MAX;
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
+            () = sleep_until(end), if self.first.is_some() => {}
         }
+        self.first.get_or_insert_with(Instant::now);
     }
 }
