@@ -11,7 +11,7 @@ mod pull;
 mod user_server;
 
 pub use outgoing::OutgoingEvents;
-pub use publisher::{OutgoingMessage, Publisher};
+pub use publisher::{FailedBatch, OutgoingMessage, Publisher};
 pub use user_server::{StreamReading, UserServer};
 
 use crate::connect::{describe, failed};

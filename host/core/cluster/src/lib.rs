@@ -88,8 +88,8 @@ pub use connect::ConnectError;
 pub use connection::RemoteListener;
 pub use error::ClusterError;
 pub use events::{
-    IncomingEvent, IncomingEvents, OutgoingEvents, OutgoingMessage, Publisher, StreamReading,
-    UserServer,
+    FailedBatch, IncomingEvent, IncomingEvents, OutgoingEvents, OutgoingMessage, Publisher,
+    StreamReading, UserServer,
 };
 pub use evidence::Loss;
 pub use identity::{HostIdentity, Term};

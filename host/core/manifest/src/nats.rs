@@ -174,7 +174,13 @@ impl NatsOutput {
         format!("nats/{name}")
     }
 
-    /// The value under that key. It names the topic too, because a position says nothing about the events of another one.
+    /// The key of the memory with the records behind that position whose events need no repetition.
+    #[must_use]
+    pub fn settled_key(name: &str) -> String {
+        format!("nats/{name}/settled")
+    }
+
+    /// The value of a position. It names the topic too, because a position says nothing about the events of another one.
     #[must_use]
     pub fn position(&self, record: u64) -> String {
         format!("{record} {}", self.topic)

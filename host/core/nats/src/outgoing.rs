@@ -8,7 +8,9 @@ use manes_format::record::{Envelope, RecordKind};
 use manes_ledger::{Entry, Ledger, RecordQuery};
 use manes_runtime::host::{Host, Submission};
 use manes_runtime::manifest::{NatsFormat, NatsOutput, PassedHeader};
+use parking_lot::Mutex;
 use percent_encoding::percent_encode_byte;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 /// Number of records that are read at a time.
@@ -43,41 +45,67 @@ async fn publish(
             // The host is stopping.
             return std::future::pending().await;
         }
-        let end = send_batch(ledger, &mut target, next).await?;
-        next = target.finish(end).await?;
+        let sent = send_batch(ledger, &mut target, &mut next).await;
+        // The answers to the earlier messages also count if a later one could not be sent.
+        next = target.finish(next).await?;
+        sent?;
     }
 }
 
-/// Sends the events from the record `next` on, until the batch is full or no durable one is left. Returns the record after them.
+/// Sends the events from the record `next` on, until the batch is full or no durable one is left. Moves `next` behind them.
 async fn send_batch(
     ledger: &dyn Ledger,
     target: &mut impl Target,
-    mut next: u64,
-) -> Result<u64, ServerError> {
+    next: &mut u64,
+) -> Result<(), ServerError> {
     // A busy ledger always has further records, and a rare event must not wait for a full batch.
     let end = *ledger.durable().borrow();
-    while next < end {
+    while *next < end {
         let entries = ledger
-            .read_durable(next, WINDOW)
+            .read_durable(*next, WINDOW)
             .map_err(ServerError::new)?;
         if entries.is_empty() {
             break;
         }
         for entry in entries {
-            next = entry.index + 1;
+            let mut is_full = false;
             if entry.envelope.kind() == RecordKind::Event
                 && target.wants(&entry.envelope)
                 // The event may have been erased while the earlier ones were sent.
                 && let Some(event) = event_at(ledger, entry.index)?
-                && target.send(entry.index, event).await?
             {
-                return Ok(next);
+                is_full = target.send(entry.index, event).await?;
+            }
+            *next = entry.index + 1;
+            if is_full {
+                return Ok(());
             }
         }
         // This task also receives messages and signals.
         tokio::task::yield_now().await;
     }
-    Ok(next)
+    Ok(())
+}
+
+/// Keeps an event that can never be published at `place` as a dead letter.
+async fn give_up(
+    host: &Host,
+    (submitter, place): (String, &str),
+    event: Event,
+    reason: &str,
+) -> Result<(), ServerError> {
+    let flow = event.flow.short();
+    let why = format!("{place} has not published this event of flow {flow}, because {reason}");
+    let letter = Submission {
+        submitter,
+        id: format!("unpublished-{}", event.key),
+        topic: event.topic,
+        content: event.content,
+    };
+    let kept = host.keep_message(letter, &why).await;
+    kept.map_err(ServerError::new)?;
+    tracing::warn!("{why}; `manes dead` lists it");
+    Ok(())
 }
 
 fn event_at(ledger: &dyn Ledger, record: u64) -> Result<Option<Event>, ServerError> {
@@ -110,15 +138,29 @@ impl Target for OutgoingEvents {
     }
 }
 
+/// How far a section has come. This outlasts its connections, because the ledger may be unable to note it.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// The first record whose event may have to be sent.
+    next: u64,
+    /// The later records whose events are confirmed, or are dead letters.
+    settled: BTreeSet<u64>,
+    /// True from the sending of an event until its whole batch is confirmed and noted.
+    is_busy: bool,
+}
+
 /// Publishes the events of `[nats.out.NAME]`. Its position is in the ledger, because the user's stream may forget its messages.
 pub(super) async fn publish_section(
     host: &Host,
     (name, section): (&str, &NatsOutput),
     publisher: Publisher,
+    progress: &Mutex<Progress>,
 ) -> Result<Infallible, ServerError> {
     let entries = host.memory().entries().await.map_err(ServerError::new)?;
     let key = NatsOutput::position_key(name);
     let stored = entries.get(&key).map_err(ServerError::new)?;
+    let settled = entries.get(&NatsOutput::settled_key(name));
+    let noted_settled = settled.map_err(ServerError::new)?.map(|entry| entry.value);
     drop(entries);
     let noted = stored.and_then(|entry| NatsOutput::read_position(&entry.value));
     let (noted, _) = noted.ok_or_else(|| {
@@ -126,16 +168,29 @@ pub(super) async fn publish_section(
             "the memory lacks the position {key}; restart the host"
         ))
     })?;
-    let target = Section {
+    let (next, is_busy) = {
+        let mut progress = progress.lock();
+        for record in noted_settled.as_deref().unwrap_or_default().split(' ') {
+            progress.settled.extend(record.parse::<u64>().ok());
+        }
+        progress.next = progress.next.max(noted);
+        (progress.next, progress.is_busy)
+    };
+    let mut target = Section {
         host,
         name,
         section,
         headers: PassedHeader::with_tracing(&section.headers),
         publisher,
+        progress,
         noted,
-        has_sent: false,
+        noted_settled,
     };
-    publish(&**host.ledger(), target, noted).await
+    // Nothing more leaves until the ledger knows what has left.
+    if is_busy {
+        target.note().await?;
+    }
+    publish(&**host.ledger(), target, next).await
 }
 
 struct Section<'a> {
@@ -144,9 +199,10 @@ struct Section<'a> {
     section: &'a NatsOutput,
     headers: Vec<PassedHeader>,
     publisher: Publisher,
-    /// The position in the ledger's memory, and whether an event was sent since.
+    progress: &'a Mutex<Progress>,
+    /// The position and the settled records in the ledger's memory.
     noted: u64,
-    has_sent: bool,
+    noted_settled: Option<String>,
 }
 
 /// An agent chooses this text, and a line break in it would begin another header.
@@ -211,15 +267,30 @@ impl Section<'_> {
         }
     }
 
-    async fn note(&mut self, next: u64) -> Result<(), ServerError> {
+    /// Writes the progress into the ledger.
+    async fn note(&mut self) -> Result<(), ServerError> {
+        let (next, settled) = {
+            let progress = self.progress.lock();
+            let records = Vec::from_iter(progress.settled.iter().map(u64::to_string));
+            (
+                progress.next,
+                (!records.is_empty()).then(|| records.join(" ")),
+            )
+        };
         if next > self.noted {
             let key = NatsOutput::position_key(self.name);
             let written =
                 self.host
                     .write_memory(key, Some(self.section.position(next)), None, "host");
             written.await.map_err(ServerError::new)?;
+            self.noted = next;
         }
-        (self.noted, self.has_sent) = (next, false);
+        if settled != self.noted_settled {
+            let key = NatsOutput::settled_key(self.name);
+            let written = self.host.write_memory(key, settled.clone(), None, "host");
+            written.await.map_err(ServerError::new)?;
+            self.noted_settled = settled;
+        }
         Ok(())
     }
 }
@@ -232,35 +303,41 @@ impl Target for Section<'_> {
     }
 
     async fn send(&mut self, record: u64, mut event: Event) -> Result<bool, ServerError> {
-        self.inherit(&mut event)?;
-        self.has_sent = true;
-        let message = self.message(record, &event);
-        if let Some(bytes_max) = self.publisher.send(message).await? {
-            let (name, flow) = (self.name, event.flow.short());
-            let why = format!(
-                "[nats.out.{name}] has not published this event of flow {flow}, because NATS accepts only {bytes_max} bytes there"
-            );
-            let letter = Submission {
-                submitter: submitter(name),
-                id: format!("unpublished-{}", event.key),
-                topic: event.topic,
-                content: event.content,
-            };
-            let kept = self.host.keep_message(letter, &why).await;
-            kept.map_err(ServerError::new)?;
-            tracing::warn!("{why}; `manes dead` lists it");
+        if self.progress.lock().settled.contains(&record) {
+            return Ok(false);
         }
-        Ok(self.publisher.is_batch_full())
+        self.inherit(&mut event)?;
+        let message = self.message(record, &event);
+        if let Some(reason) = self.publisher.send(message).await? {
+            let place = format!("[nats.out.{}]", self.name);
+            give_up(self.host, (submitter(self.name), &place), event, &reason).await?;
+            self.progress.lock().settled.insert(record);
+        }
+        let mut progress = self.progress.lock();
+        progress.is_busy = true;
+        // Events leave one by one until the gaps are closed, so the settled ones are never more than a batch.
+        Ok(self.publisher.is_batch_full() || !progress.settled.is_empty())
     }
 
     async fn finish(&mut self, end: u64) -> Result<u64, ServerError> {
-        if let Err((failed, error)) = self.publisher.finish_batch().await {
-            self.note(failed).await?;
-            return Err(error);
+        let failed = self.publisher.finish_batch().await.err();
+        let is_busy = {
+            let mut progress = self.progress.lock();
+            let next = failed.as_ref().map_or(end, |failed| failed.record);
+            if let Some(failed) = &failed {
+                progress.settled.extend(&failed.confirmed);
+            }
+            progress.settled.retain(|record| *record >= next);
+            progress.next = next;
+            progress.is_busy
+        };
+        if is_busy || end - self.noted > UNNOTED_MAX {
+            self.note().await?;
         }
-        if self.has_sent || end - self.noted > UNNOTED_MAX {
-            self.note(end).await?;
+        if let Some(failed) = failed {
+            return Err(failed.error);
         }
+        self.progress.lock().is_busy = false;
         Ok(end)
     }
 }

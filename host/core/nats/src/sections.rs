@@ -1,7 +1,7 @@
 //! Connects the sections of `[nats]` to their server. Each has its own connection, so a fault of one stops no other.
 
 use super::incoming::{Origin, receive_from};
-use super::outgoing::publish_section;
+use super::outgoing::{Progress, publish_section};
 use super::{following, repeat};
 use futures_util::future::{join_all, join3};
 use manes_cluster::{
@@ -98,10 +98,16 @@ pub async fn try_all(
     for (name, output) in &manifest.nats.outputs {
         let reached = async {
             let server = connect().await?;
-            if let Some(stream) = &output.stream {
-                server.describe(stream, Some(subjects_of(output))).await?;
+            let stream = output.stream.as_deref();
+            match Publisher::open(server, stream, subjects_of(output))
+                .await?
+                .keeps_duplicates()
+            {
+                true => Err(ServerError::new(
+                    "its stream stores a message twice if a confirmation is lost; give the stream a `duplicate_window`",
+                )),
+                false => Ok(""),
             }
-            Ok("")
         };
         tried.push((format!("[nats.out.{name}]"), reached.await));
     }
@@ -175,10 +181,11 @@ pub async fn exchange(
                 drop(starting);
                 let outputs = join_all(nats.outputs.iter().map(|(name, output)| async move {
                     let what = format!("publish the events of [nats.out.{name}]");
+                    let progress = Mutex::new(Progress::default());
                     repeat(
                         |why| report(&what, why),
                         &what,
-                        || publish(ledger, host, (name, output)),
+                        || publish(ledger, host, (name, output), &progress),
                     )
                     .await
                 }));
@@ -220,8 +227,9 @@ async fn publish(
     ledger: Option<&SharedAddress>,
     host: &Host,
     (name, output): (&str, &NatsOutput),
+    progress: &Mutex<Progress>,
 ) -> Result<Infallible, ServerError> {
     let server = connect(ledger, host.manifest()).await?;
     let publisher = Publisher::open(server, output.stream.as_deref(), subjects_of(output)).await?;
-    publish_section(host, (name, output), publisher).await
+    publish_section(host, (name, output), publisher, progress).await
 }

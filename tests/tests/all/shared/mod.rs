@@ -23,6 +23,7 @@ mod restore;
 mod results;
 pub(crate) mod server;
 pub(crate) mod settings;
+mod sinks;
 mod streams;
 mod subjects;
 mod sums;

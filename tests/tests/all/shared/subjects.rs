@@ -10,12 +10,12 @@ use serde_json::{Value, json};
 const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 const REPORT: &str = r#"[["event"],["report","a.out"]]"#;
 
-fn desk(server: &NatsServer, sections: &str) -> Desk {
+pub(super) fn desk(server: &NatsServer, sections: &str) -> Desk {
     let url = server.ledger("", "");
     Desk::new(&manifest(&format!("[nats]\nurl = '{url}'\n{sections}")))
 }
 
-fn create(server: &NatsServer, settings: &Value) {
+pub(super) fn create(server: &NatsServer, settings: &Value) {
     let subject = format!(
         "$JS.API.STREAM.CREATE.{}",
         settings["name"].as_str().unwrap()
@@ -24,7 +24,7 @@ fn create(server: &NatsServer, settings: &Value) {
     assert!(created["config"].is_object(), "{created}");
 }
 
-fn listener(server: &NatsServer, subject: &str) -> NatsClient {
+pub(super) fn listener(server: &NatsServer, subject: &str) -> NatsClient {
     let mut client = server.client();
     client.subscribe(subject);
     client.await_server();
@@ -32,7 +32,7 @@ fn listener(server: &NatsServer, subject: &str) -> NatsClient {
 }
 
 #[track_caller]
-fn listed(desk: &Desk, command: &str, count: usize) -> Vec<Value> {
+pub(super) fn listed(desk: &Desk, command: &str, count: usize) -> Vec<Value> {
     until(command, || {
         let all = manes(desk, command).json();
         let all = all.as_array().or(all["letters"].as_array())?.clone();

@@ -5,9 +5,15 @@ use super::outgoing::{BATCH_BYTES, BATCH_EVENTS};
 use crate::server::ServerError;
 use async_nats::jetstream::context::PublishAckFuture;
 use async_nats::jetstream::message::PublishMessage;
+use async_nats::jetstream::stream::Config;
+use manes_policy::topic::Pattern;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
 
 /// The largest headers that a stream stores.
 const HEAD_BYTES_MAX: usize = 65_535;
+/// The time for all further answers of a batch, after one of its messages has failed.
+const REST_MAX: Duration = Duration::from_secs(5);
 
 /// A message for an event.
 #[derive(Debug)]
@@ -20,13 +26,26 @@ pub struct OutgoingMessage {
     pub data: Vec<u8>,
 }
 
+/// A batch of which not all messages have arrived.
+#[derive(Debug)]
+pub struct FailedBatch {
+    /// The record of the first message that must be sent again.
+    pub record: u64,
+    /// The later records whose messages the stream has confirmed.
+    pub confirmed: Vec<u64>,
+    pub error: ServerError,
+}
+
 /// After an error, create it again.
 #[derive(Debug)]
 pub struct Publisher {
     server: UserServer,
     /// The stream that has to confirm each message.
     stream: Option<String>,
-    bytes_max: usize,
+    /// The subjects of the section.
+    subjects: String,
+    /// The settings of the stream, as they were last read.
+    settings: Option<Config>,
     /// The record of each message in the batch, and the answer of the stream.
     batch: Vec<(u64, Option<PublishAckFuture>)>,
     bytes: usize,
@@ -42,21 +61,57 @@ impl Publisher {
         stream: Option<&str>,
         subjects: &str,
     ) -> Result<Self, ServerError> {
-        let mut bytes_max = server.connected.client.server_info().max_payload;
-        if let Some(name) = stream {
-            let found = server.stream(name, Some(subjects)).await?;
-            if let Ok(own @ 1..) = usize::try_from(found.cached_info().config.max_message_size) {
-                bytes_max = bytes_max.min(own);
-            }
-        }
-        Ok(Self {
+        let mut publisher = Self {
             server,
             stream: stream.map(str::to_owned),
-            bytes_max,
+            subjects: subjects.to_owned(),
+            settings: None,
             batch: Vec::new(),
             bytes: 0,
             has_succeeded: false,
-        })
+        };
+        publisher.read_settings().await?;
+        Ok(publisher)
+    }
+
+    async fn read_settings(&mut self) -> Result<(), ServerError> {
+        let Some(name) = &self.stream else {
+            return Ok(());
+        };
+        let found = self.server.stream(name, Some(&self.subjects)).await?;
+        let settings = found.cached_info().config.clone();
+        if !takes(&settings, &self.subjects) {
+            return Err(ServerError::new(format!(
+                "the stream {name} has no subject of its own for {}; name the stream that has one",
+                self.subjects
+            )));
+        }
+        self.settings = Some(settings);
+        Ok(())
+    }
+
+    /// True if the stream would store a repeated message again, as one with sources does by default.
+    #[must_use]
+    pub fn keeps_duplicates(&self) -> bool {
+        let settings = self.settings.as_ref();
+        settings.is_some_and(|settings| settings.duplicate_window.is_zero())
+    }
+
+    /// The reason why a message with headers and data of these sizes can never be published.
+    fn objection(&self, subject: &str, head: usize, data: usize) -> Option<String> {
+        let mut bytes_max = self.server.connected.client.max_payload();
+        if let Some(settings) = &self.settings {
+            if !takes(settings, subject) {
+                let name = &settings.name;
+                return Some(format!("the stream {name} does not store {subject}"));
+            }
+            if let Ok(own @ 1..) = usize::try_from(settings.max_message_size) {
+                bytes_max = bytes_max.min(own);
+            }
+        }
+        let exceeded = (head + data > bytes_max).then_some(bytes_max);
+        let exceeded = exceeded.or((head > HEAD_BYTES_MAX).then_some(HEAD_BYTES_MAX));
+        exceeded.map(too_large)
     }
 
     /// True if the batch must be [finished](Self::finish_batch) before the next message.
@@ -65,11 +120,11 @@ impl Publisher {
         !self.has_succeeded || self.batch.len() >= BATCH_EVENTS || self.bytes >= BATCH_BYTES
     }
 
-    /// Sends a message, and does not wait for the server. Returns the largest size instead if the message exceeds it.
+    /// Sends a message, and does not wait for the server. Returns a reason instead if a repetition would be refused too.
     ///
     /// # Errors
     /// The client did not take the message.
-    pub async fn send(&mut self, message: OutgoingMessage) -> Result<Option<usize>, ServerError> {
+    pub async fn send(&mut self, message: OutgoingMessage) -> Result<Option<String>, ServerError> {
         let OutgoingMessage {
             record,
             subject,
@@ -80,11 +135,12 @@ impl Publisher {
             .iter()
             .map(|(name, value)| format!("{name}: {value}\r\n"));
         let head = format!("NATS/1.0\r\n{}\r\n", String::from_iter(lines));
-        if head.len() + data.len() > self.bytes_max {
-            return Ok(Some(self.bytes_max));
-        }
-        if head.len() > HEAD_BYTES_MAX {
-            return Ok(Some(HEAD_BYTES_MAX));
+        if self.objection(&subject, head.len(), data.len()).is_some() {
+            // An operator may have changed the stream meanwhile.
+            self.read_settings().await?;
+            if let Some(why) = self.objection(&subject, head.len(), data.len()) {
+                return Ok(Some(why));
+            }
         }
         self.bytes += data.len();
         let mut answer = None;
@@ -109,15 +165,20 @@ impl Publisher {
     /// Waits until the stream has stored the sent messages, or else until the server has passed them on.
     ///
     /// # Errors
-    /// Returns the record of the first message that must be sent again, with the reason.
-    pub async fn finish_batch(&mut self) -> Result<(), (u64, ServerError)> {
+    /// A message was refused, or got no answer.
+    pub async fn finish_batch(&mut self) -> Result<(), FailedBatch> {
         self.bytes = 0;
         self.has_succeeded |= !self.batch.is_empty();
         let stream = self.stream.as_deref().unwrap_or_default();
-        for (record, answer) in std::mem::take(&mut self.batch) {
+        let mut batch = std::mem::take(&mut self.batch).into_iter();
+        while let Some((record, answer)) = batch.next() {
             let Some(answer) = answer else {
                 let passed = self.server.raw.round_trip().await;
-                return passed.map_err(|why| (record, ServerError::new(why)));
+                return passed.map_err(|why| FailedBatch {
+                    record,
+                    confirmed: Vec::new(),
+                    error: ServerError::new(why),
+                });
             };
             let error = match answer.await {
                 Ok(stored) if stored.stream == stream => continue,
@@ -127,8 +188,43 @@ impl Publisher {
                 )),
                 Err(error) => self.server.explain(&format!("the stream {stream}"), &error),
             };
-            return Err((record, error));
+            return Err(FailedBatch {
+                record,
+                confirmed: confirmed(stream, batch).await,
+                error,
+            });
         }
         Ok(())
     }
+}
+
+/// The records of those messages that `stream` has stored.
+async fn confirmed(
+    stream: &str,
+    sent: std::vec::IntoIter<(u64, Option<PublishAckFuture>)>,
+) -> Vec<u64> {
+    let (end, mut records) = (Instant::now() + REST_MAX, Vec::new());
+    for (record, answer) in sent {
+        if let Some(answer) = answer
+            && let Ok(Ok(stored)) = timeout_at(end, answer.into_future()).await
+            && stored.stream == stream
+        {
+            records.push(record);
+        }
+    }
+    records
+}
+
+/// False if the stream listens on none of these subjects.
+fn takes(settings: &Config, subjects: &str) -> bool {
+    let Ok(wanted) = subjects.parse::<Pattern>() else {
+        return true;
+    };
+    let mut own = settings.subjects.iter().map(|own| own.parse::<Pattern>());
+    own.any(|own| own.map_or(true, |own| own.overlaps(&wanted)))
+}
+
+/// The reason for a message above a limit.
+pub(super) fn too_large(bytes_max: usize) -> String {
+    format!("NATS accepts only {bytes_max} bytes there")
 }

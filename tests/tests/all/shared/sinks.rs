@@ -1,0 +1,62 @@
+//! Goal: each event for NATS is stored once or becomes a dead letter, and a person learns of a section that has stopped.
+
+use super::server::NatsServer;
+use super::subjects::{create, desk, listed};
+use crate::cli::cmd::until;
+use crate::cli::desk::Desk;
+use crate::users::manes;
+use serde_json::{Value, json};
+
+const SINK: &str = "[nats.out.o]\ntopic = 'a.out'\nstream = 'DONE'";
+
+fn emit(desk: &Desk, sizes: &[usize]) {
+    let step = |size: &usize| json!(["emit", "a.out", "x", { "size": size }]);
+    let steps = Value::from_iter(sizes.iter().map(step));
+    manes(desk, "run a.do").arg(steps.to_string()).ok();
+}
+
+fn stored(server: &NatsServer) -> u64 {
+    let info = server.client().inquire("$JS.API.STREAM.INFO.DONE");
+    info["state"]["messages"].as_u64().unwrap()
+}
+
+#[test]
+fn a_full_stream_gets_no_confirmed_message_again() {
+    let server = NatsServer::start("");
+    let desk = desk(&server, SINK);
+    emit(&desk, &[1, 20_000, 2, 3]);
+    let mut settings = json!({
+        "name": "DONE", "subjects": ["a.out"], "discard": "new", "max_bytes": 10_000, "duplicate_window": 100_000_000
+    });
+    create(&server, &settings);
+    let up = desk.up();
+    until("the refusal", || {
+        up.errors().contains("the stream DONE").then_some(())
+    });
+    up.kill();
+    assert_eq!(stored(&server), 3);
+    settings["max_bytes"] = json!(1_000_000);
+    server
+        .client()
+        .insist("$JS.API.STREAM.UPDATE.DONE", &settings);
+    let _up = desk.up();
+    emit(&desk, &[3000]);
+    until("the last event", || {
+        let last = json!({ "last_by_subj": "a.out" });
+        let last = server.client().insist("$JS.API.STREAM.MSG.GET.DONE", &last);
+        (last["message"]["data"].as_str()?.len() == 4000).then_some(())
+    });
+    assert_eq!(stored(&server), 5);
+}
+
+#[test]
+fn an_event_that_the_stream_never_stores_blocks_no_other() {
+    let server = NatsServer::start("");
+    create(&server, &json!({ "name": "DONE", "subjects": ["a.out"] }));
+    let desk = desk(&server, &SINK.replace("a.out", "a.>"));
+    let _up = desk.up();
+    emit(&desk, &[1]);
+    until("the result", || (stored(&server) == 1).then_some(()));
+    let letters = json!(listed(&desk, "dead", 1)).to_string();
+    assert!(letters.contains("does not store a.do"), "{letters}");
+}
