@@ -1,9 +1,9 @@
 //! Publishes the durable events of the ledger, in the order of their records.
 
-use super::message::{SENDER_HEADER, submitter};
+use super::message::{PRINCIPAL, SENDER_HEADER, submitter};
 use crate::cloud_events;
 use manes_cluster::{OutgoingEvents, OutgoingMessage, Publisher, ServerError, SharedLedger};
-use manes_engine::content::event::{Event, KEPT};
+use manes_engine::content::event::{Event, KEPT, RECIPIENT};
 use manes_format::record::{Envelope, RecordKind};
 use manes_ledger::{Entry, Ledger, RecordQuery};
 use manes_runtime::host::{Host, Submission};
@@ -123,18 +123,41 @@ pub(super) async fn publish_all(
 ) -> Result<Infallible, ServerError> {
     let ledger = &**host.ledger();
     let (outgoing, next) = shared.outgoing_events(ledger, batch).await?;
-    publish(ledger, outgoing, next).await
+    publish(ledger, AllEvents { host, outgoing }, next).await
 }
 
-impl Target for OutgoingEvents {
+struct AllEvents<'a> {
+    host: &'a Host,
+    outgoing: OutgoingEvents,
+}
+
+impl AllEvents<'_> {
+    async fn give_up(&self, event: Event, reason: &str) -> Result<(), ServerError> {
+        let recipient = event.content.extensions.get(RECIPIENT);
+        // A dead letter is an event too, and needs no further one.
+        if event.cause.is_none() && recipient.is_some_and(|name| name == KEPT) {
+            return Ok(());
+        }
+        let place = (PRINCIPAL.to_owned(), "the stream `out`");
+        give_up(self.host, place, event, reason).await
+    }
+}
+
+impl Target for AllEvents<'_> {
     async fn send(&mut self, record: u64, event: Event) -> Result<bool, ServerError> {
         let (id, message) = (event.key.to_string(), cloud_events::write(&event));
-        Self::send(self, record, &id, &event.topic, message.into_bytes()).await?;
-        Ok(self.is_batch_full())
+        let sent = self
+            .outgoing
+            .send(record, &id, &event.topic, message.into_bytes())
+            .await?;
+        if let Some(reason) = sent {
+            self.give_up(event, &reason).await?;
+        }
+        Ok(self.outgoing.is_batch_full())
     }
 
     async fn finish(&mut self, end: u64) -> Result<u64, ServerError> {
-        Ok(self.finish_batch().await?.unwrap_or(end))
+        Ok(self.outgoing.finish_batch().await?.unwrap_or(end))
     }
 }
 

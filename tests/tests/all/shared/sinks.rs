@@ -60,3 +60,20 @@ fn an_event_that_the_stream_never_stores_blocks_no_other() {
     let letters = json!(listed(&desk, "dead", 1)).to_string();
     assert!(letters.contains("does not store a.do"), "{letters}");
 }
+
+#[test]
+fn an_event_that_is_too_large_for_out_is_one_dead_letter() {
+    let server = NatsServer::start("max_payload: 614400");
+    let (desk, ledger) = (Desk::new(&super::manifest("")), server.ledger("", "orders"));
+    let manes = || super::manes(&desk, &ledger);
+    let _up = crate::cli::desk::Up::ready(manes().arg("up"));
+    let mut heard = super::subjects::listener(&server, "manes.orders.out.a.out");
+    for size in [700_000, 1] {
+        let steps = json!([["emit", "a.out", "x", { "size": size }]]);
+        manes().args(["run", "a.do", &steps.to_string()]).ok();
+    }
+    assert_eq!(heard.next().1["data"], "x");
+    let letters = manes().args(["dead", "--json"]).ok().json();
+    assert_eq!(letters.as_array().unwrap().len(), 1);
+    assert!(letters.to_string().contains("accepts only 614400 bytes"));
+}

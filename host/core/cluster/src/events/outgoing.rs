@@ -3,6 +3,7 @@
 //! An operator can turn batches on. Each message then names the sequence number that it must follow. If one is lost or refused, the server refuses the rest of its batch.
 //! So the last message of the stream always tells where to continue. Erasing relies on this order too.
 
+use super::publisher::too_large;
 use super::{HEADERS_BYTES, failed, settings};
 use crate::nats::NatsServer;
 use crate::published::{Published, RUN_HEADER};
@@ -102,7 +103,7 @@ impl OutgoingEvents {
         self.batch.len() >= events || self.bytes >= BATCH_BYTES
     }
 
-    /// Sends the event in the record with this number, and does not wait for the server. An event that is too large for a message is skipped.
+    /// Sends the event in the record with this number, and does not wait for the server. Returns a reason instead if it is too large for a message.
     ///
     /// # Errors
     /// The client did not take the message.
@@ -112,14 +113,9 @@ impl OutgoingEvents {
         id: &str,
         topic: &str,
         event: Vec<u8>,
-    ) -> Result<(), ServerError> {
+    ) -> Result<Option<String>, ServerError> {
         if event.len() + HEADERS_BYTES > self.max_payload {
-            tracing::warn!(
-                record,
-                topic,
-                "the event is too large for a message on this server"
-            );
-            return Ok(());
+            return Ok(Some(too_large(self.max_payload)));
         }
         self.bytes += event.len();
         let mut message = PublishMessage::build()
@@ -139,7 +135,7 @@ impl OutgoingEvents {
         let subject = format!("{}{topic}", self.prefix);
         let sent = self.server.context().send_publish(subject, message).await;
         self.batch.push((record, sent.map_err(failed)?));
-        Ok(())
+        Ok(None)
     }
 
     /// Waits until the server has stored the sent events. If it returns a record, the events from there on must be sent again.
