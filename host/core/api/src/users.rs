@@ -31,6 +31,9 @@ pub struct ForgetReply {
     pub dead_letters: u64,
     /// Number of activations that waited for people.
     pub questions: u64,
+    /// Number of events that a section `[nats.out.NAME]` had not published. They are erased too.
+    #[serde(default)]
+    pub unpublished: u64,
     /// Number of entries of the memory, including schedules, scores and tokens.
     pub entries: u64,
     /// Number of records with content to erase.

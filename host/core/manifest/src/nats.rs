@@ -180,6 +180,12 @@ impl NatsOutput {
         format!("nats/{name}/settled")
     }
 
+    /// The key of the memory that exists while the manifest lacks the section `name`.
+    #[must_use]
+    pub fn removed_key(name: &str) -> String {
+        format!("nats/{name}/removed")
+    }
+
     /// The value of a position. It names the topic too, because a position says nothing about the events of another one.
     #[must_use]
     pub fn position(&self, record: u64) -> String {

@@ -77,3 +77,32 @@ fn an_event_that_is_too_large_for_out_is_one_dead_letter() {
     assert_eq!(letters.as_array().unwrap().len(), 1);
     assert!(letters.to_string().contains("accepts only 614400 bytes"));
 }
+
+#[test]
+fn compaction_keeps_unpublished_events_until_their_section_is_removed() {
+    let server = NatsServer::start("");
+    let desk = desk(&server, SINK);
+    let compact = || manes(&desk, "compact --older-than 1ms").json()["bodies"].take();
+    emit(&desk, &[1]);
+    compact();
+    create(&server, &json!({ "name": "DONE", "subjects": ["a.out"] }));
+    let up = desk.up();
+    until("the result", || (stored(&server) == 1).then_some(()));
+    up.terminate();
+
+    emit(&desk, &[2]);
+    compact();
+    desk.write_manifest(&super::manifest(""));
+    let said = desk.up().terminate().stderr;
+    assert!(said.contains("stay unpublished"), "{said}");
+    assert!(compact().as_u64().unwrap() > 0);
+}
+
+#[test]
+fn forget_counts_the_unpublished_events_that_it_erases() {
+    let server = NatsServer::start("");
+    let desk = desk(&server, SINK);
+    let steps = json!([["emit", "a.out", "tea"]]).to_string();
+    manes(&desk, "run --user ada a.do").arg(steps).ok();
+    assert_eq!(manes(&desk, "forget ada --yes").json()["unpublished"], 1);
+}

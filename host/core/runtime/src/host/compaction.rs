@@ -3,12 +3,13 @@
 //! Records with current entries of the memory keep their bodies, except for the memory of the flow itself. So do the
 //! records with the files that workspaces still need.
 //!
-//! A flow keeps its bodies while it has open work, dead letters or activations that wait for an
+//! A flow keeps its bodies while it has open work, dead letters, unpublished events or activations that wait for an
 //! answer, and as long as its last record is recent enough. All envelopes stay, so the whole ledger
 //! can still be verified. A replay of an erased flow reports "expired".
 
 pub use manes_api::{CompactionPosition, CompactionStep};
 
+use super::outputs::unpublished;
 use crate::activation::forked;
 use crate::query::flows_with_letters;
 use crate::router::RouterSnapshot;
@@ -51,8 +52,11 @@ pub async fn compact(
             until: ledger.first_since(compaction.before_ns)?,
         },
     };
-    let kept = kept(ledger)?;
     let mut current = current_records(ledger)?;
+    // An event that leaves this list has been published, or has become a dead letter, so the letters are read afterwards.
+    let waiting = unpublished(ledger, &current, until)?;
+    let mut kept = kept(ledger)?;
+    kept.extend(waiting.into_iter().map(|event| event.flow));
     let stays = |flow| {
         Ok(kept.contains(&flow)
             || ledger.positions(&RecordQuery::Flow(flow))?.last() >= Some(&until))

@@ -63,6 +63,8 @@ impl Host {
         let records = blocking(self.records_of(user, &flows)).await?;
         let entries = self.memory().entries().await?.count(user)?;
         let count = flows.len() as u64;
+        let mut unpublished = self.unpublished().await?;
+        unpublished.retain(|event| flows.contains(&event.flow));
         let (open, _) = self.open_among(flows).await?;
         let mut reply = ForgetReply {
             known: true,
@@ -71,6 +73,7 @@ impl Host {
             effects: Vec::new(),
             dead_letters: records.dead.len() as u64,
             questions: records.questions as u64,
+            unpublished: unpublished.len() as u64,
             entries,
             bodies: records.bodies.len() as u64,
             shared_keys: records.shared,

@@ -40,10 +40,13 @@ impl Host {
         let _one = self.forgetting.lock().await;
         let position = self.ledger().first_since(time_ns)?;
         let since = Since { time_ns, position };
+        let unpublished = self.unpublished().await?;
+        let waiting = BTreeSet::from_iter(unpublished.into_iter().map(|event| event.flow));
         let mut idle = Vec::new();
         for prefix in self.threads_with_content(position).await? {
             let thread = self.memory().entries().await?.thread(&prefix)?;
-            if self.flows_if_idle(&thread, since).await?.is_some() {
+            let flows = self.flows_if_idle(&thread, since).await?;
+            if flows.is_some_and(|flows| flows.is_disjoint(&waiting)) {
                 idle.push(prefix);
             }
         }

@@ -29,6 +29,7 @@ mod loading;
 mod memory;
 mod older_hosts;
 mod operator;
+mod outputs;
 mod placing;
 mod prepared;
 mod quality;

@@ -105,6 +105,12 @@ fn contents(reply: &ForgetReply) -> String {
         ),
         format!("  the content of {}", count(reply.bodies, "record")),
     ];
+    if reply.unpublished > 0 {
+        lines.push(format!(
+            "  {} that [nats.out] has not published",
+            count(reply.unpublished, "event")
+        ));
+    }
     if !reply.effects.is_empty() {
         lines.push(
             "nothing undoes these writes of the open flows; `manes cancel` does so only before the erasure:".to_owned(),

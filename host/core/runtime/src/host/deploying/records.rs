@@ -3,13 +3,11 @@
 use super::DeploymentPlan;
 use crate::host::registry::{RecordedDeployment, Registry, fingerprint};
 use crate::host::{ApplyOutcome, Host, HostError};
-use crate::manifest::{Manifest, NatsOutput};
 use crate::router::RouterCommand;
 use manes_engine::deploy::{AGENT, DeploymentBody, REMOVED};
 use manes_format::ids::Digest;
 use manes_format::record::{Record, RecordKind};
-use manes_ledger::{Entry, Ledger, LedgerError};
-use manes_policy::topic::Pattern;
+use manes_ledger::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -151,28 +149,6 @@ impl Host {
             ends_append: false,
         });
         leaf
-    }
-
-    /// Lets each new section `[nats.out.NAME]` begin at the next record. No event of its agents is recorded before that. A section
-    /// with a new topic does the same, unless it has not yet published all events of its old one.
-    async fn begin_outputs(&self, manifest: &Manifest) -> Result<(), HostError> {
-        for (name, output) in (manifest.nats.outputs.iter()).filter(|_| self.script.is_none()) {
-            let key = NatsOutput::position_key(name);
-            let stored = self.memory().entries().await?.get(&key)?;
-            let end = *self.ledger().ordered().borrow();
-            let next = match stored.and_then(|entry| NatsOutput::read_position(&entry.value)) {
-                Some((_, topic)) if topic == output.topic => continue,
-                Some((noted, topic)) => {
-                    let find =
-                        move |ledger: &Arc<dyn Ledger>| first_event(&**ledger, noted, &topic);
-                    self.reading(find).await?.unwrap_or(end)
-                }
-                None => end,
-            };
-            self.write_memory(key, Some(output.position(next)), None, "host")
-                .await?;
-        }
-        Ok(())
     }
 
     /// Records a plan and activates it. A very large plan takes several appends. If the host dies
@@ -344,29 +320,6 @@ impl DeploymentPlan {
                 BTreeSet::from_iter(all.cloned()).into_iter().collect()
             },
             settings: Vec::new(),
-        }
-    }
-}
-
-/// The first record from `next` on with an event on these topics.
-fn first_event(
-    ledger: &dyn Ledger,
-    mut next: u64,
-    topics: &Pattern,
-) -> Result<Option<u64>, LedgerError> {
-    let is_wanted = |entry: &&Entry| {
-        let topic = entry
-            .envelope
-            .topic
-            .as_ref()
-            .and_then(|text| text.parse().ok());
-        entry.envelope.kind() == RecordKind::Event && topic.is_some_and(|one| topics.matches(&one))
-    };
-    loop {
-        let entries = ledger.read(next, 1024)?;
-        match (entries.iter().find(is_wanted), entries.last()) {
-            (None, Some(last)) => next = last.index + 1,
-            (found, _) => return Ok(found.map(|entry| entry.index)),
         }
     }
 }

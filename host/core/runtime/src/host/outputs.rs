@@ -1,0 +1,188 @@
+//! The positions of the sections `[nats.out.NAME]`, and the events that wait behind them.
+
+use super::{Host, HostError};
+use crate::manifest::{Manifest, NatsOutput};
+use manes_engine::content::event::KEPT;
+use manes_engine::recorded::bodies::MemoryBody;
+use manes_format::ids::FlowId;
+use manes_format::record::RecordKind;
+use manes_ledger::records::Records as _;
+use manes_ledger::{Entry, Ledger, LedgerError};
+use manes_policy::topic::{Pattern, Topic};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// What the memory says about a section.
+#[derive(Clone)]
+struct Position {
+    name: String,
+    next: u64,
+    topics: Pattern,
+    settled: BTreeSet<u64>,
+    is_removed: bool,
+}
+
+impl Position {
+    /// `values` has entries of the memory, by their keys.
+    fn all(values: &BTreeMap<String, String>) -> Vec<Self> {
+        let prefix = NatsOutput::position_key("");
+        let read = |(key, value): (&String, &String)| {
+            let name = key
+                .strip_prefix(&prefix)
+                .filter(|name| !name.contains('/'))?;
+            let (next, topics) = NatsOutput::read_position(value)?;
+            let settled = values.get(&NatsOutput::settled_key(name));
+            let settled = settled.map_or("", String::as_str).split(' ');
+            Some(Self {
+                name: name.to_owned(),
+                next,
+                topics,
+                settled: settled.filter_map(|record| record.parse().ok()).collect(),
+                is_removed: values.contains_key(&NatsOutput::removed_key(name)),
+            })
+        };
+        values.iter().filter_map(read).collect()
+    }
+
+    /// The topic of an event that the section has not published.
+    fn awaits(&self, entry: &Entry) -> Option<Topic> {
+        let envelope = &entry.envelope;
+        let is_open = envelope.kind() == RecordKind::Event
+            && entry.index >= self.next
+            && entry.body.is_some()
+            && envelope.agent.as_deref() != Some(KEPT)
+            && !self.settled.contains(&entry.index);
+        let topic: Topic = envelope.topic.as_ref().filter(|_| is_open)?.parse().ok()?;
+        self.topics.matches(&topic).then_some(topic)
+    }
+}
+
+/// An event that a section has not published.
+pub(super) struct Unpublished {
+    record: u64,
+    pub(super) flow: FlowId,
+    topic: Topic,
+}
+
+/// Looks at the records before `until`.
+fn behind(
+    ledger: &dyn Ledger,
+    positions: &[Position],
+    until: u64,
+) -> Result<Vec<Unpublished>, LedgerError> {
+    let mut found = Vec::new();
+    let first = positions.iter().map(|position| position.next).min();
+    let mut next = first.unwrap_or(until);
+    while next < until {
+        let entries = ledger.read(next, 256)?;
+        for entry in entries.iter().filter(|entry| entry.index < until) {
+            let topic = positions.iter().find_map(|position| position.awaits(entry));
+            if let Some((topic, flow)) = topic.zip(entry.envelope.flow) {
+                let record = entry.index;
+                found.push(Unpublished {
+                    record,
+                    flow,
+                    topic,
+                });
+            }
+        }
+        next = entries.last().map_or(until, |last| last.index + 1);
+    }
+    Ok(found)
+}
+
+/// The events before `until` that a section of the manifest has not published. `current` has the records with current entries of the memory.
+pub(super) fn unpublished(
+    ledger: &Arc<dyn Ledger>,
+    current: &BTreeSet<u64>,
+    until: u64,
+) -> Result<Vec<Unpublished>, LedgerError> {
+    let (prefix, mut values) = (NatsOutput::position_key(""), BTreeMap::new());
+    ledger.each_at(&Vec::from_iter(current.iter().copied()), |entry| {
+        if let Some(body) = entry.body.as_deref().and_then(MemoryBody::decode)
+            && body.key.starts_with(&prefix)
+            && let Some(value) = body.value
+        {
+            values.insert(body.key, value);
+        }
+    })?;
+    let mut positions = Position::all(&values);
+    positions.retain(|position| !position.is_removed);
+    behind(&**ledger, &positions, until)
+}
+
+impl Host {
+    async fn output_positions(&self) -> Result<Vec<Position>, HostError> {
+        let prefix = NatsOutput::position_key("");
+        let entries = self.memory().entries().await?;
+        let found = entries.scan(&prefix, "", usize::MAX, usize::MAX)?;
+        let values = found.into_iter().map(|entry| (entry.key, entry.value));
+        Ok(Position::all(&values.collect()))
+    }
+
+    async fn events_behind(&self, positions: Vec<Position>) -> Result<Vec<Unpublished>, HostError> {
+        let end = *self.ledger().ordered().borrow();
+        let find = move |ledger: &Arc<dyn Ledger>| behind(&**ledger, &positions, end);
+        self.reading(find).await
+    }
+
+    /// The events that a section of the manifest has not published.
+    pub(super) async fn unpublished(&self) -> Result<Vec<Unpublished>, HostError> {
+        let mut positions = self.output_positions().await?;
+        positions.retain(|position| !position.is_removed);
+        match positions.is_empty() {
+            true => Ok(Vec::new()),
+            false => self.events_behind(positions).await,
+        }
+    }
+
+    /// Lets each new section begin at the next record. No event of its agents is recorded before that. A section with a new topic does
+    /// the same, unless it has not yet published all events of its old one. A removed section keeps its position, but no events.
+    pub(super) async fn begin_outputs(&self, manifest: &Manifest) -> Result<(), HostError> {
+        if self.script.is_some() {
+            return Ok(());
+        }
+        let (outputs, positions) = (&manifest.nats.outputs, self.output_positions().await?);
+        for (name, output) in outputs {
+            let end = *self.ledger().ordered().borrow();
+            let known = positions.iter().find(|known| known.name == *name).cloned();
+            let next = match known {
+                Some(known) if known.topics == output.topic => continue,
+                Some(known) => {
+                    let waiting = self.events_behind(vec![known]).await?;
+                    let is_left = |event: &&Unpublished| !output.topic.matches(&event.topic);
+                    warn_of_left(
+                        name,
+                        "has another topic",
+                        waiting.iter().filter(is_left).count(),
+                    );
+                    waiting.first().map_or(end, |event| event.record)
+                }
+                None => end,
+            };
+            let key = NatsOutput::position_key(name);
+            self.write_memory(key, Some(output.position(next)), None, "host")
+                .await?;
+        }
+        for known in positions {
+            let (name, is_removed) = (known.name.clone(), !outputs.contains_key(&known.name));
+            if is_removed == known.is_removed {
+                continue;
+            }
+            if is_removed {
+                let left = self.events_behind(vec![known]).await?.len();
+                warn_of_left(&name, "is removed", left);
+            }
+            let (key, mark) = (NatsOutput::removed_key(&name), "true".to_owned());
+            self.write_memory(key, is_removed.then_some(mark), None, "host")
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+fn warn_of_left(name: &str, change: &str, events: usize) {
+    if events > 0 {
+        tracing::warn!("[nats.out.{name}] {change}, so {events} of its events stay unpublished");
+    }
+}
