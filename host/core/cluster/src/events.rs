@@ -51,6 +51,8 @@ pub struct IncomingEvents {
     prefix: Option<String>,
     /// Messages that have waited for earlier ones, by their positions.
     held: BTreeMap<u64, IncomingEvent>,
+    /// True while the caller handles a message, which is until it asks for the next one.
+    is_handling: bool,
 }
 
 #[derive(Debug)]
@@ -99,6 +101,7 @@ impl IncomingEvents {
             context: server.context().clone(),
             prefix: Some(server.subject("in.")),
             held: BTreeMap::new(),
+            is_handling: false,
         })
     }
 
@@ -107,10 +110,13 @@ impl IncomingEvents {
     /// # Errors
     /// The server did not answer, or a message was lost on its way. Open the messages again.
     pub async fn next(&mut self) -> Result<IncomingEvent, ServerError> {
-        match self.held.pop_first() {
+        self.is_handling = false;
+        let next = match self.held.pop_first() {
             Some((_, held)) => Ok(held),
             None => self.receive().await,
-        }
+        };
+        self.is_handling = next.is_ok();
+        next
     }
 
     async fn receive(&mut self) -> Result<IncomingEvent, ServerError> {
@@ -152,6 +158,19 @@ impl IncomingEvents {
             skipped,
             message,
         })
+    }
+}
+
+impl Drop for IncomingEvents {
+    fn drop(&mut self) {
+        if let Source::Subject(client, subscription, ..) = &self.source {
+            let waiting = subscription.messages.len() as u64 + u64::from(self.is_handling);
+            if let lost @ 1.. = waiting + client.take_dropped() {
+                tracing::error!(
+                    "{lost} messages on a plain subject are lost, because its section has ended before they became events; a stream would keep them"
+                );
+            }
+        }
     }
 }
 

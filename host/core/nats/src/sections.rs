@@ -2,19 +2,20 @@
 
 use super::incoming::{Origin, receive_from};
 use super::outgoing::{Progress, publish_section};
-use super::{following, repeat};
-use futures_util::future::{join_all, join3};
+use super::{LOOK, repeat};
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
 use manes_cluster::{
     Credentials, Problem, Publisher, ServerError, SharedAddress, SharedLedger, StreamReading,
     UserServer,
 };
 use manes_policy::topic::Pattern;
 use manes_runtime::host::Host;
-use manes_runtime::manifest::{Manifest, NatsInput, NatsOutput, NatsStart};
+use manes_runtime::manifest::{Manifest, NatsInput, NatsOutput, NatsStart, VariableValue};
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -150,50 +151,107 @@ pub async fn exchange(
     starting: mpsc::Sender<()>,
 ) -> Infallible {
     let mut starting = Some(starting);
-    following(
-        host,
-        |manifest| manifest.nats.clone(),
-        |nats| {
-            let starting = starting.take();
-            async move {
-                let problems = Mutex::new(BTreeMap::new());
-                let report = |what: &str, why: Option<String>| {
-                    let mut problems = problems.lock();
-                    problems.insert(what.to_owned(), why);
-                    let all = Vec::from_iter(problems.values().flatten().cloned());
-                    let why = (!all.is_empty()).then(|| all.join("; "));
-                    shared.map(|shared| shared.set_problem(Problem::Subjects, why));
-                };
-                report("", None);
-                let report = &report;
-                let inputs = join_all(nats.inputs.iter().map(|(name, input)| {
-                    let starting = Mutex::new(starting.clone());
-                    async move {
-                        let what = format!("receive the events of [nats.in.{name}]");
-                        repeat(
-                            |why| report(&what, why),
-                            &what,
-                            || receive(ledger, host, (name, input), starting.lock().take()),
-                        )
-                        .await
-                    }
-                }));
-                drop(starting);
-                let outputs = join_all(nats.outputs.iter().map(|(name, output)| async move {
-                    let what = format!("publish the events of [nats.out.{name}]");
-                    let progress = Mutex::new(Progress::default());
-                    repeat(
-                        |why| report(&what, why),
-                        &what,
-                        || publish(ledger, host, (name, output), &progress),
-                    )
-                    .await
-                }));
-                join3(inputs, outputs, pending()).await.2
+    let problems = Problems::default();
+    let mut running = BTreeSet::new();
+    let mut tasks: FuturesUnordered<BoxFuture<'_, String>> = FuturesUnordered::new();
+    loop {
+        for section in Section::all(&host.manifest()) {
+            if running.insert(section.label()) {
+                let starting = starting.clone();
+                tasks.push(Box::pin(run(ledger, host, section, &problems, starting)));
             }
-        },
-    )
-    .await
+        }
+        drop(starting.take());
+        tokio::select! {
+            Some(label) = tasks.next() => {
+                running.remove(&label);
+                problems.lock().remove(&label);
+            }
+            () = tokio::time::sleep(LOOK) => {}
+        }
+        if let Some(shared) = shared {
+            let all = Vec::from_iter(problems.lock().values().flatten().cloned());
+            shared.set_problem(Problem::Subjects, (!all.is_empty()).then(|| all.join("; ")));
+        }
+    }
+}
+
+type Problems = Mutex<BTreeMap<String, Option<String>>>;
+
+/// All that the manifest says about one section.
+#[derive(PartialEq)]
+struct Section {
+    url: Option<VariableValue>,
+    name: String,
+    direction: Direction,
+}
+
+#[derive(PartialEq)]
+enum Direction {
+    In(NatsInput),
+    Out(NatsOutput),
+}
+
+impl Section {
+    fn all(manifest: &Manifest) -> Vec<Self> {
+        let nats = manifest.nats.clone();
+        let inputs = (nats.inputs.into_iter()).map(|(name, one)| (name, Direction::In(one)));
+        let outputs = (nats.outputs.into_iter()).map(|(name, one)| (name, Direction::Out(one)));
+        let section = |(name, direction)| Self {
+            url: manifest.nats.url.clone(),
+            name,
+            direction,
+        };
+        inputs.chain(outputs).map(section).collect()
+    }
+
+    fn label(&self) -> String {
+        match self.direction {
+            Direction::In(_) => format!("nats.in.{}", self.name),
+            Direction::Out(_) => format!("nats.out.{}", self.name),
+        }
+    }
+}
+
+/// Runs a section until the manifest changes it, and returns its label. Other changes leave it alone, with its waiting messages.
+async fn run(
+    ledger: Option<&SharedAddress>,
+    host: &Host,
+    section: Section,
+    problems: &Problems,
+    starting: Option<mpsc::Sender<()>>,
+) -> String {
+    let (label, name) = (section.label(), section.name.as_str());
+    let report = |why: Option<String>| {
+        problems.lock().insert(label.clone(), why);
+    };
+    let working = async {
+        match &section.direction {
+            Direction::In(input) => {
+                let starting = Mutex::new(starting);
+                let what = format!("receive the events of [{label}]");
+                let task = || receive(ledger, host, (name, input), starting.lock().take());
+                repeat(report, &what, task).await
+            }
+            Direction::Out(output) => {
+                drop(starting);
+                let progress = Mutex::new(Progress::default());
+                let what = format!("publish the events of [{label}]");
+                let task = || publish(ledger, host, (name, output), &progress);
+                repeat(report, &what, task).await
+            }
+        }
+    };
+    let changed = async {
+        while Section::all(&host.manifest()).contains(&section) {
+            tokio::time::sleep(LOOK).await;
+        }
+    };
+    tokio::select! {
+        () = changed => {}
+        never = Box::pin(working) => match never {},
+    }
+    section.label()
 }
 
 async fn receive(

@@ -106,3 +106,39 @@ fn forget_counts_the_unpublished_events_that_it_erases() {
     manes(&desk, "run --user ada a.do").arg(steps).ok();
     assert_eq!(manes(&desk, "forget ada --yes").json()["unpublished"], 1);
 }
+
+#[test]
+fn waiting_messages_outlast_a_change_of_another_section_and_a_stop_counts_them() {
+    let server = NatsServer::start("");
+    let input = "[nats.in.i]\nsubject = 'jobs'\ntopic = 'a.do'\n";
+    let url = server.ledger("", "");
+    let text = super::manifest(&format!(
+        "limits = {{ queue_max = 1 }}\n[nats]\nurl = '{url}'\n{input}"
+    ));
+    let desk = Desk::new(&text);
+    let up = desk.up();
+    manes(&desk, "pause a").ok();
+    let mut client = server.client();
+    for number in 0..500 {
+        client.publish("jobs", &json!([["echo-bytes", number]]).to_string());
+    }
+    client.await_server();
+    listed(&desk, "flows", 1);
+    let mut heard = super::subjects::listener(&server, "seen");
+    desk.write_manifest(&format!(
+        "{text}[nats.out.o]\ntopic = 'a.do'\nsubject = 'seen'"
+    ));
+    manes(&desk, "apply").ok();
+    manes(&desk, "resume a").ok();
+    heard.message();
+    manes(&desk, "pause a").ok();
+    assert!(!up.errors().contains("are lost"));
+    (0..500).for_each(|_| client.publish("jobs", "[]"));
+    client.await_server();
+    listed(&desk, "flows", 1);
+    assert!(
+        up.terminate()
+            .stderr
+            .contains("on a plain subject are lost")
+    );
+}

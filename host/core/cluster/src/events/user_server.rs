@@ -122,6 +122,7 @@ impl UserServer {
             context: self.connected.context.clone(),
             prefix: None,
             held: BTreeMap::new(),
+            is_handling: false,
         }
     }
 
