@@ -27,6 +27,7 @@ tests:
       - { series: 'manes_problem{job="manes",instance="a",kind="partition"}', values: 1x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="incoming"}', values: 1x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="outgoing"}', values: 1x30 }
+      - { series: 'manes_section_backlog{job="manes",instance="a",section="nats.out.o"}', values: 1001x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="space"}', values: 1x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="erasure"}', values: 1x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="verification"}', values: 1x30 }
@@ -50,6 +51,7 @@ tests:
           - { labels: '{alertname="ManesLedgerStuck"}', value: 1 }
           - { labels: '{alertname="ManesWorkRefused"}', value: 3 }
           - { labels: '{alertname="ManesEventsStopped"}', value: 2 }
+          - { labels: '{alertname="ManesSectionBacklog"}', value: 1 }
           - { labels: '{alertname="ManesIncomingBacklog"}', value: 1 }
           - { labels: '{alertname="ManesStandbyBehind"}', value: 1 }
           - { labels: '{alertname="ManesStreamLimit"}', value: 1 }

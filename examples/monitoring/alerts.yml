@@ -55,7 +55,13 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not exchange {{ $labels.kind }} events with NATS; run `manes hosts`"
+          summary: "{{ $labels.instance }} does not exchange {{ $labels.kind }} events with NATS; run `manes doctor`"
+      - alert: ManesSectionBacklog
+        expr: manes_section_backlog > 1000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} messages or events wait for [{{ $labels.section }}] of {{ $labels.job }}"
       - alert: ManesIncomingBacklog
         expr: manes_incoming_messages > 1000 or (manes_incoming_messages > 0 and rate(manes_events_total[5m]) == 0)
         for: 5m

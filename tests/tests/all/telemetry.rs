@@ -316,6 +316,7 @@ fn metrics_count_attempts_calls_denials_and_tokens() {
             &"manes_incoming_messages",
             &"manes_partition_info",
             &"manes_problem",
+            &"manes_section_backlog",
             &"manes_standby_lag_messages",
             &"manes_waiting",
             &"manes_witness_age_seconds",

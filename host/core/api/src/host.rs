@@ -26,6 +26,20 @@ pub struct HostView {
     /// True while it cannot write its ledger, for example because the disk is full.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stuck: bool,
+    /// The sections of `[nats]` that it runs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sections: Vec<SectionView>,
+}
+
+/// A section of `[nats]` in a running host.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub struct SectionView {
+    /// Its name in the manifest, such as `nats.out.reviews`.
+    pub name: String,
+    /// The reason why it exchanges no events.
+    pub problem: Option<String>,
+    /// Number of messages that wait in its stream, or of events that it has not published. `None` if that is unknown.
+    pub backlog: Option<u64>,
 }
 
 const fn undivided() -> u32 {

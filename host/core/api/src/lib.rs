@@ -44,7 +44,7 @@ pub use flows::{
     ActivationView, ApprovalView, CallView, CancelQuery, EventView, FlowQuery, FlowStreamQuery,
     FlowSummary, FlowView, FlowsQuery, ForkView, SaidView, StepView, TextChunk,
 };
-pub use host::{DashboardLink, HostView, ManifestView};
+pub use host::{DashboardLink, HostView, ManifestView, SectionView};
 pub use ledger::{
     CheckpointReply, CompactRequest, CompactionPosition, CompactionStep, KeyReply, KeySignature,
     KeyView, KeysView, RotateRequest, VerifyRequest,

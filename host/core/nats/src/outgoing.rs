@@ -1,7 +1,7 @@
 //! Publishes the durable events of the ledger, in the order of their records.
 
 use super::message::{PRINCIPAL, SENDER_HEADER, submitter};
-use crate::cloud_events;
+use crate::{RETRY, cloud_events};
 use manes_cluster::{OutgoingEvents, OutgoingMessage, Publisher, ServerError, SharedLedger};
 use manes_engine::content::event::{Event, KEPT, RECIPIENT};
 use manes_format::record::{Envelope, RecordKind};
@@ -169,16 +169,62 @@ pub(super) struct Progress {
     /// The later records whose events are confirmed, or are dead letters.
     settled: BTreeSet<u64>,
     /// True from the sending of an event until its whole batch is confirmed and noted.
-    is_busy: bool,
+    pub(super) is_busy: bool,
 }
 
-/// Publishes the events of `[nats.out.NAME]`. Its position is in the ledger, because the user's stream may forget its messages.
-pub(super) async fn publish_section(
+fn label(name: &str) -> String {
+    format!("nats.out.{name}")
+}
+
+fn is_for(section: &NatsOutput, event: &Envelope) -> bool {
+    let topic = event.topic.as_ref().and_then(|topic| topic.parse().ok());
+    topic.is_some_and(|topic| section.topic.matches(&topic)) && event.agent.as_deref() != Some(KEPT)
+}
+
+/// Reports the backlog of a section. This reads only the records that the section has not reached, and each of them once.
+pub(super) async fn count_unpublished(
     host: &Host,
     (name, section): (&str, &NatsOutput),
-    publisher: Publisher,
     progress: &Mutex<Progress>,
-) -> Result<Infallible, ServerError> {
+) {
+    // The section may never reach its server.
+    while recall(host, name, progress).await.is_err() {
+        tokio::time::sleep(RETRY).await;
+    }
+    let (mut waiting, mut read) = (BTreeSet::new(), 0);
+    loop {
+        let end = *host.ledger().durable().borrow();
+        read = progress.lock().next.max(read);
+        while read < end {
+            let entries = host.ledger().read_durable(read, WINDOW).unwrap_or_default();
+            let Some(last) = entries.last().map(|last| last.index) else {
+                break;
+            };
+            for entry in entries {
+                if entry.envelope.kind() == RecordKind::Event && is_for(section, &entry.envelope) {
+                    waiting.insert(entry.index);
+                }
+            }
+            tokio::task::yield_now().await;
+            read = progress.lock().next.max(last + 1);
+        }
+        let backlog = {
+            let progress = progress.lock();
+            waiting = waiting.split_off(&progress.next);
+            waiting.len() - progress.settled.intersection(&waiting).count()
+        };
+        host.sections()
+            .change(&label(name), |state| state.backlog = Some(backlog as u64));
+        tokio::time::sleep(RETRY).await;
+    }
+}
+
+/// Adds what the ledger has noted to `progress`. Returns the noted position, and the noted list of settled records.
+async fn recall(
+    host: &Host,
+    name: &str,
+    progress: &Mutex<Progress>,
+) -> Result<(u64, Option<String>), ServerError> {
     let entries = host.memory().entries().await.map_err(ServerError::new)?;
     let key = NatsOutput::position_key(name);
     let stored = entries.get(&key).map_err(ServerError::new)?;
@@ -191,12 +237,24 @@ pub(super) async fn publish_section(
             "the memory lacks the position {key}; restart the host"
         ))
     })?;
+    let mut progress = progress.lock();
+    for record in noted_settled.as_deref().unwrap_or_default().split(' ') {
+        progress.settled.extend(record.parse::<u64>().ok());
+    }
+    progress.next = progress.next.max(noted);
+    Ok((noted, noted_settled))
+}
+
+/// Publishes the events of `[nats.out.NAME]`. Its position is in the ledger, because the user's stream may forget its messages.
+pub(super) async fn publish_section(
+    host: &Host,
+    (name, section): (&str, &NatsOutput),
+    publisher: Publisher,
+    progress: &Mutex<Progress>,
+) -> Result<Infallible, ServerError> {
+    let (noted, noted_settled) = recall(host, name, progress).await?;
     let (next, is_busy) = {
-        let mut progress = progress.lock();
-        for record in noted_settled.as_deref().unwrap_or_default().split(' ') {
-            progress.settled.extend(record.parse::<u64>().ok());
-        }
-        progress.next = progress.next.max(noted);
+        let progress = progress.lock();
         (progress.next, progress.is_busy)
     };
     let mut target = Section {
@@ -320,9 +378,7 @@ impl Section<'_> {
 
 impl Target for Section<'_> {
     fn wants(&self, event: &Envelope) -> bool {
-        let topic = event.topic.as_ref().and_then(|topic| topic.parse().ok());
-        topic.is_some_and(|topic| self.section.topic.matches(&topic))
-            && event.agent.as_deref() != Some(KEPT)
+        is_for(self.section, event)
     }
 
     async fn send(&mut self, record: u64, mut event: Event) -> Result<bool, ServerError> {
@@ -360,7 +416,11 @@ impl Target for Section<'_> {
         if let Some(failed) = failed {
             return Err(failed.error);
         }
-        self.progress.lock().is_busy = false;
+        if is_busy {
+            self.progress.lock().is_busy = false;
+            let states = self.host.sections();
+            states.change(&label(self.name), |state| state.problem = None);
+        }
         Ok(end)
     }
 }

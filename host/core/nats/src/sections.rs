@@ -1,7 +1,7 @@
 //! Connects the sections of `[nats]` to their server. Each has its own connection, so a fault of one stops no other.
 
 use super::incoming::{Origin, receive_from};
-use super::outgoing::{Progress, publish_section};
+use super::outgoing::{Progress, count_unpublished, publish_section};
 use super::{LOOK, repeat};
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
@@ -14,7 +14,7 @@ use manes_policy::topic::Pattern;
 use manes_runtime::host::Host;
 use manes_runtime::manifest::{Manifest, NatsInput, NatsOutput, NatsStart, VariableValue};
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +22,9 @@ use tokio::sync::mpsc;
 
 /// The longest time for which the start of a host waits for the sections.
 pub const SUBSCRIBING_MAX: Duration = Duration::from_secs(5);
+
+/// The time between two questions for the backlog of a stream.
+const COUNT_EVERY: Duration = Duration::from_secs(5);
 
 const URL: &str = "NATS_URL";
 
@@ -151,32 +154,30 @@ pub async fn exchange(
     starting: mpsc::Sender<()>,
 ) -> Infallible {
     let mut starting = Some(starting);
-    let problems = Problems::default();
     let mut running = BTreeSet::new();
     let mut tasks: FuturesUnordered<BoxFuture<'_, String>> = FuturesUnordered::new();
     loop {
         for section in Section::all(&host.manifest()) {
             if running.insert(section.label()) {
                 let starting = starting.clone();
-                tasks.push(Box::pin(run(ledger, host, section, &problems, starting)));
+                tasks.push(Box::pin(run(ledger, host, section, starting)));
             }
         }
         drop(starting.take());
         tokio::select! {
             Some(label) = tasks.next() => {
                 running.remove(&label);
-                problems.lock().remove(&label);
+                host.sections().remove(&label);
             }
             () = tokio::time::sleep(LOOK) => {}
         }
         if let Some(shared) = shared {
-            let all = Vec::from_iter(problems.lock().values().flatten().cloned());
+            let all = host.sections().all().into_iter();
+            let all = Vec::from_iter(all.filter_map(|section| section.problem));
             shared.set_problem(Problem::Subjects, (!all.is_empty()).then(|| all.join("; ")));
         }
     }
 }
-
-type Problems = Mutex<BTreeMap<String, Option<String>>>;
 
 /// All that the manifest says about one section.
 #[derive(PartialEq)]
@@ -218,27 +219,35 @@ async fn run(
     ledger: Option<&SharedAddress>,
     host: &Host,
     section: Section,
-    problems: &Problems,
     starting: Option<mpsc::Sender<()>>,
 ) -> String {
     let (label, name) = (section.label(), section.name.as_str());
     let report = |why: Option<String>| {
-        problems.lock().insert(label.clone(), why);
+        host.sections().change(&label, |state| state.problem = why);
     };
+    report(None);
     let working = async {
         match &section.direction {
             Direction::In(input) => {
                 let starting = Mutex::new(starting);
                 let what = format!("receive the events of [{label}]");
                 let task = || receive(ledger, host, (name, input), starting.lock().take());
-                repeat(report, &what, task).await
+                let counting = count_waiting(ledger, host, (name, input), &label);
+                tokio::join!(repeat(report, &what, task), counting).0
             }
             Direction::Out(output) => {
                 drop(starting);
                 let progress = Mutex::new(Progress::default());
                 let what = format!("publish the events of [{label}]");
                 let task = || publish(ledger, host, (name, output), &progress);
-                repeat(report, &what, task).await
+                // A message that waits long for its answer is no sign of recovery.
+                let report = |why: Option<String>| {
+                    if why.is_some() || !progress.lock().is_busy {
+                        report(why);
+                    }
+                };
+                let counting = count_unpublished(host, (name, output), &progress);
+                tokio::join!(repeat(report, &what, task), counting).0
             }
         }
     };
@@ -254,6 +263,35 @@ async fn run(
     section.label()
 }
 
+/// Reports the backlog of an input with a stream. The section itself reports why its server does not answer.
+async fn count_waiting(
+    ledger: Option<&SharedAddress>,
+    host: &Host,
+    (name, input): (&str, &NatsInput),
+    label: &str,
+) {
+    let Some(stream) = &input.stream else { return };
+    let consumer = consumer_of(host, name);
+    let mut server = None;
+    loop {
+        tokio::time::sleep(COUNT_EVERY).await;
+        if server.is_none() {
+            server = connect(ledger, host.manifest()).await.ok();
+        }
+        let backlog = match &server {
+            Some(server) => server.backlog(stream, &consumer).await.ok(),
+            None => None,
+        };
+        host.sections()
+            .change(label, |state| state.backlog = backlog);
+        server = server.filter(|_| backlog.is_some());
+    }
+}
+
+fn consumer_of(host: &Host, name: &str) -> String {
+    format!("manes-{}-{name}", host.ledger().id().short())
+}
+
 async fn receive(
     ledger: Option<&SharedAddress>,
     host: &Host,
@@ -267,7 +305,7 @@ async fn receive(
             let reading = StreamReading {
                 stream,
                 subject,
-                consumer: &format!("manes-{}-{name}", host.ledger().id().short()),
+                consumer: &consumer_of(host, name),
                 only_new: input.start == Some(NatsStart::New),
             };
             server.read(reading, || drop(starting)).await?

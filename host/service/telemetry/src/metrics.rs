@@ -170,6 +170,10 @@ impl Metrics {
         }
     }
 
+    pub(crate) fn host(&self) -> &Host {
+        &self.host
+    }
+
     /// All metrics, with their present values.
     pub(crate) async fn read(&self) -> &Registry {
         self.gauges.read(&self.host).await;

@@ -5,6 +5,7 @@ use axum::Router;
 use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
 use manes_runtime::activation;
+use manes_runtime::host::Host;
 use manes_system::os::resident_bytes;
 use parking_lot::Mutex;
 use prometheus_client::encoding::text;
@@ -83,6 +84,33 @@ impl SharedState {
     }
 }
 
+/// Adds the sections of `[nats]`. The state of a shared ledger already has their problem.
+fn register_sections(host: &Host, is_shared: bool, registry: &mut Registry) {
+    let sections = host.sections().all();
+    if sections.is_empty() {
+        return;
+    }
+    if !is_shared {
+        let has_problem = sections.iter().any(|section| section.problem.is_some());
+        let problems = Family::<[(&str, &str); 1], Gauge>::default();
+        problems
+            .get_or_create(&[("kind", "subjects")])
+            .set(has_problem.into());
+        let help = "1 while this host has a problem of this kind; `manes doctor` describes it";
+        registry.register("manes_problem", help, problems);
+    }
+    let backlogs = Family::<[(&str, String); 1], Gauge>::default();
+    for section in sections {
+        if let Some(backlog) = section.backlog {
+            backlogs
+                .get_or_create(&[("section", section.name)])
+                .set(i64::try_from(backlog).unwrap_or(i64::MAX));
+        }
+    }
+    let help = "Messages or events that wait for a section of [nats]";
+    registry.register("manes_section_backlog", help, backlogs);
+}
+
 impl MetricsPage {
     /// Also shows these metrics, for as long as they exist.
     pub fn show(&self, metrics: &Arc<Metrics>) {
@@ -127,6 +155,9 @@ impl MetricsPage {
             );
         }
         let shared = self.shared.lock().clone();
+        if let Some(metrics) = &of_leader {
+            register_sections(metrics.host(), shared.is_some(), &mut own);
+        }
         if let Some(state) = shared {
             state().register(&mut own);
         }

@@ -142,3 +142,20 @@ fn waiting_messages_outlast_a_change_of_another_section_and_a_stop_counts_them()
             .contains("on a plain subject are lost")
     );
 }
+
+#[test]
+fn doctor_reports_a_stopped_section_with_its_backlog() {
+    let server = NatsServer::start("");
+    let desk = desk(&server, SINK);
+    emit(&desk, &[1, 2]);
+    let _up = desk.up();
+    let says = |text: &str| {
+        until(text, || {
+            let doctor = manes(&desk, "doctor").run();
+            doctor.stdout.contains(text).then_some(())
+        });
+    };
+    says("[nats.out.o] has stopped, with a backlog of 2");
+    create(&server, &json!({ "name": "DONE", "subjects": ["a.out"] }));
+    says("[nats.out.o] is running, with a backlog of 0");
+}

@@ -212,7 +212,7 @@ fn events_wait_for_their_stream_and_a_large_one_for_a_person() {
     });
     assert!(
         manes(&desk, "doctor")
-            .ok()
+            .exits(1)
             .stdout
             .contains("[nats.out.o]: the stream DONE")
     );

@@ -116,6 +116,17 @@ impl UserServer {
         Ok((config.subjects.clone(), is_queue))
     }
 
+    /// The number of messages that a consumer has not confirmed.
+    ///
+    /// # Errors
+    /// The consumer does not exist, or the server does not answer.
+    pub async fn backlog(&self, stream: &str, consumer: &str) -> Result<u64, ServerError> {
+        let found = self.stream(stream, None).await?;
+        let info = found.consumer_info(consumer).await;
+        let info = info.map_err(|error| self.explain(consumer, &error))?;
+        Ok(info.num_pending + info.num_ack_pending as u64)
+    }
+
     fn events(&self, source: Source) -> IncomingEvents {
         IncomingEvents {
             source,

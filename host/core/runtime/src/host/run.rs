@@ -103,6 +103,7 @@ pub struct Host {
     pub(super) threads: super::chats::ThreadLocks,
     pub(super) others: std::sync::OnceLock<Arc<dyn super::OtherHosts>>,
     last_duty: std::sync::OnceLock<LastDuty>,
+    sections: super::SectionStates,
     /// Locked while a user is erased.
     pub(super) forgetting: Mutex<()>,
     pub(super) commands: mpsc::Sender<RouterCommand>,
@@ -223,6 +224,7 @@ impl Host {
             threads: super::chats::ThreadLocks::default(),
             others: std::sync::OnceLock::new(),
             last_duty: std::sync::OnceLock::new(),
+            sections: super::SectionStates::default(),
             forgetting: Mutex::default(),
             commands,
             shortcut,
@@ -304,6 +306,12 @@ impl Host {
     #[must_use]
     pub fn manifest(&self) -> Arc<Manifest> {
         self.manifest.read().clone()
+    }
+
+    /// The state of the sections of `[nats]`.
+    #[must_use]
+    pub const fn sections(&self) -> &super::SectionStates {
+        &self.sections
     }
 
     pub(super) fn set_manifest(&self, manifest: Arc<Manifest>) {

@@ -23,6 +23,10 @@ pub(crate) async fn show(State(state): State<HostState>, client: Principal) -> J
         partition: own.number,
         partitions: own.count,
         stuck: ledger.is_stuck(),
+        sections: match client.may(Scopes::reads_all) {
+            true => state.host.sections().all(),
+            false => Vec::new(),
+        },
         version: env!("CARGO_PKG_VERSION").to_owned(),
         ledger: ledger.id(),
         records: *ledger.durable().borrow(),

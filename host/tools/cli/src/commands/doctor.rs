@@ -92,6 +92,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         .chain(Box::pin(models(global)).await)
         .chain(capabilities(global).unwrap_or_default())
         .chain(Box::pin(nats(global)).await)
+        .chain(Box::pin(running_sections(global)).await)
         .chain(rules(global).await)
         .chain(upgrade::checks(global));
     let findings: Vec<DoctorCheck> = findings.collect();
@@ -361,6 +362,29 @@ async fn nats(global: &Global) -> Vec<DoctorCheck> {
     let ledger = paths::shared_ledger(global).ok().flatten();
     let tried = manes_nats::sections::try_all(ledger.as_ref(), &manifest).await;
     tried.into_iter().map(check).collect()
+}
+
+/// What the running host says about its sections of `[nats]`.
+async fn running_sections(global: &Global) -> Vec<DoctorCheck> {
+    // Another check reports a host that does not answer.
+    let Ok(Some((_, host))) = HostClient::find(global).await else {
+        return Vec::new();
+    };
+    let check = |section: manes_api::SectionView| {
+        let backlog = section
+            .backlog
+            .map(|count| format!(", with a backlog of {count}"));
+        let backlog = backlog.unwrap_or_default();
+        match section.problem {
+            Some(why) => DoctorCheck::bad(
+                NATS,
+                format!("[{}] has stopped{backlog}: {why}", section.name),
+                "remove the cause; the running host then continues by itself",
+            ),
+            None => DoctorCheck::good(NATS, format!("[{}] is running{backlog}", section.name)),
+        }
+    };
+    host.sections.into_iter().map(check).collect()
 }
 
 /// The rules that cannot do what they say. They are a problem only if a host would refuse them.
