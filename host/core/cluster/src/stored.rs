@@ -15,6 +15,8 @@ use serde_json::{Value, json};
 #[derive(Debug)]
 pub(crate) struct StoredMessage {
     pub(crate) message: LogMessage,
+    /// The time of the server when it stored the message, in nanoseconds since 1970.
+    pub(crate) time_ns: i128,
     headers: String,
 }
 
@@ -51,6 +53,7 @@ pub(crate) async fn get(
                     sequence: message.sequence,
                     payload: decode(&message.payload)?.into(),
                 },
+                time_ns: message.time.unix_timestamp_nanos(),
                 headers: String::from_utf8_lossy(&headers).into_owned(),
             }))
         }

@@ -17,6 +17,12 @@ use std::convert::Infallible;
 const WINDOW: usize = 256;
 /// A section notes its position after this many records at the latest, so that the next host need not read them again.
 const UNNOTED_MAX: u64 = 100_000;
+/// The search for events that a stream already has ends after this many other messages.
+const UNRELATED_MAX: usize = 10_000;
+/// It allows for a server whose clock is this far behind.
+const SKEW_NS: u64 = 2_000_000_000;
+const ID_HEADER: &str = "Nats-Msg-Id";
+const FLOW_HEADER: &str = "Manes-Flow";
 
 /// Where events go.
 trait Target {
@@ -170,6 +176,8 @@ pub(super) struct Progress {
     settled: BTreeSet<u64>,
     /// True from the sending of an event until its whole batch is confirmed and noted.
     pub(super) is_busy: bool,
+    /// The ids of the messages that the stream had before this host sent its first one. `None` until then.
+    found: Option<BTreeSet<String>>,
 }
 
 fn label(name: &str) -> String {
@@ -314,6 +322,69 @@ impl Section<'_> {
         Ok(())
     }
 
+    /// Another section may publish the same event to the same stream.
+    fn id(&self, event: &Event) -> String {
+        format!("{}-{}", event.key, self.name)
+    }
+
+    /// The ids of the section's messages that the stream has stored since `first` was recorded. After a restore or a kill, the ledger
+    /// lacks their confirmations.
+    async fn stored_since(&self, first: &Event) -> Result<BTreeSet<String>, ServerError> {
+        let mut ids = BTreeSet::new();
+        let age_ns = self.host.now_ns().saturating_sub(first.time_ns);
+        // The stream itself recognises a recent message.
+        let window = self.publisher.duplicate_window();
+        if window.is_none_or(|window| u128::from(age_ns) < window.as_nanos() / 2) {
+            return Ok(ids);
+        }
+        let since_ns = first.time_ns.saturating_sub(SKEW_NS);
+        let mut next = self.publisher.first_since(since_ns).await?;
+        let (suffix, mut unrelated) = (format!("-{}", self.name), 0);
+        while unrelated < UNRELATED_MAX {
+            let found = self
+                .publisher
+                .headers_from(next, [ID_HEADER, FLOW_HEADER])
+                .await?;
+            let Some((sequence, [id, flow])) = found else {
+                break;
+            };
+            let records = match flow.parse() {
+                Ok(flow) => self
+                    .host
+                    .ledger()
+                    .positions(&RecordQuery::Flow(flow))
+                    .map_err(ServerError::new)?,
+                Err(_) => Vec::new(),
+            };
+            if id.ends_with(&suffix) && !records.is_empty() {
+                ids.insert(id);
+            } else {
+                unrelated += 1;
+            }
+            next = sequence + 1;
+        }
+        Ok(ids)
+    }
+
+    /// True if the stream had this event before the host began to publish.
+    async fn is_stored(&self, event: &Event) -> Result<bool, ServerError> {
+        let has_looked = self.progress.lock().found.is_some();
+        if !has_looked {
+            let found = self.stored_since(event).await;
+            // Without the permission to look, the next connection sends the events with their ids.
+            if found.is_err() && self.publisher.is_forbidden() {
+                self.progress.lock().found = Some(BTreeSet::new());
+            }
+            let found = found?;
+            self.progress.lock().found = Some(found);
+        }
+        let mut progress = self.progress.lock();
+        let is_stored = (progress.found.as_ref())
+            .is_some_and(|ids| !ids.is_empty() && ids.contains(&self.id(event)));
+        progress.is_busy |= is_stored;
+        Ok(is_stored)
+    }
+
     fn message(&self, record: u64, event: &Event) -> OutgoingMessage {
         let content = &event.content;
         let (content_type, data) = match self.section.format {
@@ -324,10 +395,9 @@ impl Section<'_> {
             ),
         };
         let own = [
-            // Another section may publish the same event to the same stream.
-            ("Nats-Msg-Id", format!("{}-{}", event.key, self.name)),
+            (ID_HEADER, self.id(event)),
             ("Content-Type", one_line(content_type)),
-            ("Manes-Flow", event.flow.to_string()),
+            (FLOW_HEADER, event.flow.to_string()),
             (SENDER_HEADER, self.host.ledger().id().to_string()),
         ];
         let chosen = self.headers.iter().filter_map(|header| {
@@ -382,7 +452,8 @@ impl Target for Section<'_> {
     }
 
     async fn send(&mut self, record: u64, mut event: Event) -> Result<bool, ServerError> {
-        if self.progress.lock().settled.contains(&record) {
+        let is_settled = self.progress.lock().settled.contains(&record);
+        if is_settled || self.is_stored(&event).await? {
             return Ok(false);
         }
         self.inherit(&mut event)?;

@@ -105,7 +105,8 @@ pub async fn try_all(
             let stream = output.stream.as_deref();
             match Publisher::open(server, stream, subjects_of(output))
                 .await?
-                .keeps_duplicates()
+                .duplicate_window()
+                == Some(Duration::ZERO)
             {
                 true => Err(ServerError::new(
                     "its stream stores a message twice if a confirmation is lost; give the stream a `duplicate_window`",

@@ -3,7 +3,7 @@
 use super::server::NatsServer;
 use super::subjects::{create, desk, listed};
 use crate::cli::cmd::until;
-use crate::cli::desk::Desk;
+use crate::cli::desk::{Desk, copy};
 use crate::users::manes;
 use serde_json::{Value, json};
 
@@ -158,4 +158,26 @@ fn doctor_reports_a_stopped_section_with_its_backlog() {
     says("[nats.out.o] has stopped, with a backlog of 2");
     create(&server, &json!({ "name": "DONE", "subjects": ["a.out"] }));
     says("[nats.out.o] is running, with a backlog of 0");
+}
+
+#[test]
+fn a_restored_ledger_repeats_no_stored_message() {
+    let server = NatsServer::start("");
+    let desk = desk(&server, SINK);
+    emit(&desk, &[1, 2]);
+    let settings =
+        json!({ "name": "DONE", "subjects": ["a.out"], "duplicate_window": 100_000_000 });
+    create(&server, &settings);
+    let backup = desk.copy_of_ledger("backup");
+    let up = desk.up();
+    until("the results", || (stored(&server) == 2).then_some(()));
+    up.terminate();
+    std::fs::remove_dir_all(desk.ledger()).unwrap();
+    copy(&backup, &desk.ledger());
+    manes(&desk, "restore --accept-head").ok();
+    std::thread::sleep(std::time::Duration::from_millis(300));
+    let mut heard = super::subjects::listener(&server, "a.out");
+    let _up = desk.up();
+    emit(&desk, &[3]);
+    assert_eq!(heard.message().payload.len(), 3);
 }

@@ -3,6 +3,7 @@
 use super::UserServer;
 use super::outgoing::{BATCH_BYTES, BATCH_EVENTS};
 use crate::server::ServerError;
+use crate::stored::{self, StoredMessage};
 use async_nats::jetstream::context::PublishAckFuture;
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::Config;
@@ -90,11 +91,69 @@ impl Publisher {
         Ok(())
     }
 
-    /// True if the stream would store a repeated message again, as one with sources does by default.
+    /// The time for which the stream recognises a repeated message, if there is a stream.
     #[must_use]
-    pub fn keeps_duplicates(&self) -> bool {
-        let settings = self.settings.as_ref();
-        settings.is_some_and(|settings| settings.duplicate_window.is_zero())
+    pub fn duplicate_window(&self) -> Option<Duration> {
+        self.settings
+            .as_ref()
+            .map(|settings| settings.duplicate_window)
+    }
+
+    /// True if the server has forbidden a request.
+    #[must_use]
+    pub fn is_forbidden(&self) -> bool {
+        self.server.connected.violation.get().is_some()
+    }
+
+    async fn stored_from(&self, sequence: u64) -> Result<Option<StoredMessage>, ServerError> {
+        let Some(settings) = &self.settings else {
+            return Ok(None);
+        };
+        let subjects = match settings.subject_transform {
+            Some(_) => ">",
+            None => self.subjects.as_str(),
+        };
+        let (context, name) = (&self.server.connected.context, &settings.name);
+        let found = stored::get(context, name, stored::next(subjects, sequence), false).await;
+        let what = format!("the stream {name} does not show what it already has");
+        found.map_err(|error| self.server.explain(&what, &error))
+    }
+
+    /// The sequence number from which on the stream has stored its messages at this time or later.
+    ///
+    /// # Errors
+    /// The server does not answer.
+    pub async fn first_since(&self, time_ns: u64) -> Result<u64, ServerError> {
+        let Some(name) = &self.stream else {
+            return Ok(1);
+        };
+        let found = self.server.stream(name, None).await?;
+        let state = &found.cached_info().state;
+        let (mut low, mut high) = (state.first_sequence.max(1), state.last_sequence + 1);
+        while low < high {
+            let middle = low + (high - low) / 2;
+            match self.stored_from(middle).await? {
+                Some(old) if old.time_ns < i128::from(time_ns) => low = old.message.sequence + 1,
+                _ => high = middle,
+            }
+        }
+        Ok(low)
+    }
+
+    /// The first stored message on the section's subjects from this sequence number on: its number, and the values of two headers.
+    ///
+    /// # Errors
+    /// The server does not answer.
+    pub async fn headers_from(
+        &self,
+        sequence: u64,
+        names: [&'static str; 2],
+    ) -> Result<Option<(u64, [String; 2])>, ServerError> {
+        let found = self.stored_from(sequence).await?;
+        Ok(found.map(|found| {
+            let values = names.map(|name| found.header(name).unwrap_or_default().to_owned());
+            (found.message.sequence, values)
+        }))
     }
 
     /// The reason why a message with headers and data of these sizes can never be published.
