@@ -60,7 +60,13 @@ impl Login {
         if let Some((user, password)) =
             named.find_map(|server| server.username().zip(server.password()))
         {
-            (auth.username, auth.password) = (Some(user.to_owned()), Some(password.to_owned()));
+            (auth.username, auth.password) = (Some(decoded(user)), Some(decoded(password)));
+        } else if !self.credentials.are_secret() {
+            auth.token = self
+                .servers
+                .iter()
+                .find_map(ServerAddr::username)
+                .map(decoded);
         }
         Ok(auth)
     }
@@ -104,6 +110,12 @@ impl Login {
     }
 }
 
+/// A part of an address without its escapes. If they are not UTF-8, its `%` is meant literally.
+fn decoded(part: &str) -> String {
+    let text = percent_encoding::percent_decode_str(part).decode_utf8();
+    text.map_or_else(|_| part.to_owned(), String::from)
+}
+
 /// The values of a credentials file. Each is one word between two lines of dashes.
 fn framed_lines(text: &str) -> Vec<&str> {
     let lines = Vec::from_iter(text.lines().map(str::trim).filter(|line| !line.is_empty()));
@@ -115,4 +127,31 @@ fn framed_lines(text: &str) -> Vec<&str> {
         _ => None,
     });
     framed.filter(|value| !value.contains(' ')).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_can_contain_any_password_or_a_token() {
+        let auth = |login: &str| {
+            let servers = [format!("nats://{login}@one:4222")];
+            let login = Login::new(&servers, &Credentials::default()).unwrap();
+            login.auth(b"").unwrap()
+        };
+        for (written, meant) in [
+            ("YQ==", "YQ=="),
+            ("YQ%3D%3D", "YQ=="),
+            ("a@b", "a@b"),
+            ("a%2Fü", "a/ü"),
+            ("100%", "100%"),
+        ] {
+            assert_eq!(
+                auth(&format!("ada:{written}")).password.as_deref(),
+                Some(meant)
+            );
+            assert_eq!(auth(written).token.as_deref(), Some(meant));
+        }
+    }
 }
