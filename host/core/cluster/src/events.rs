@@ -141,6 +141,7 @@ impl IncomingEvents {
             }),
         };
         let prefix = self.prefix.as_deref().unwrap_or_default();
+        let headers = headers_of(&message);
         Ok(IncomingEvent {
             // An operator may have given the stream further subjects.
             topic: message
@@ -151,8 +152,8 @@ impl IncomingEvents {
             has_own_id: id.is_some(),
             id: id.unwrap_or(position),
             sequence,
-            content_type: header("Content-Type"),
-            headers: headers_of(&message),
+            content_type: headers.get("content-type").cloned(),
+            headers,
             data: message.payload.clone(),
             unreadable,
             skipped,
@@ -226,6 +227,12 @@ impl IncomingEvent {
     #[must_use]
     pub fn is_stored(&self) -> bool {
         self.message.reply.is_some()
+    }
+
+    /// True if the server has written this message to note that others have expired or were removed.
+    #[must_use]
+    pub fn is_marker(&self) -> bool {
+        self.data.is_empty() && self.headers.contains_key("nats-marker-reason")
     }
 
     /// The values of a header, with commas between them. The case of its name does not matter.

@@ -85,13 +85,43 @@ pub(crate) fn user(headers: &BTreeMap<String, String>, body: &EventContent) -> O
     in_body.remove(USER)
 }
 
-/// The attributes in the headers of a message.
+/// The attributes in the headers of a message, without those that [`fault`] names.
 fn attributes(headers: &BTreeMap<String, String>) -> impl Iterator<Item = (String, String)> {
-    headers.iter().filter_map(|(name, value)| {
-        let value =
-            percent_encoding::percent_decode_str(value.trim_matches('"')).decode_utf8_lossy();
-        Some((name.strip_prefix("ce-")?.to_owned(), value.into_owned()))
-    })
+    headers
+        .iter()
+        .filter_map(|(name, value)| Some((name.strip_prefix("ce-")?.to_owned(), decoded(value)?)))
+}
+
+/// Says why the binding rejects a message. Replacing the invalid bytes would give different users the same name.
+pub(crate) fn fault(headers: &BTreeMap<String, String>) -> Option<String> {
+    let (name, _) = headers
+        .iter()
+        .find(|(name, value)| name.starts_with("ce-") && decoded(value).is_none())?;
+    Some(format!("the escapes in its header {name} are not UTF-8"))
+}
+
+/// The value of a header without the quotes around it, and without its escapes.
+fn decoded(value: &str) -> Option<String> {
+    let quoted = value
+        .strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'));
+    let mut unquoted = String::new();
+    let mut chars = quoted.unwrap_or(value).chars();
+    while let Some(c) = chars.next() {
+        unquoted.push(match c {
+            '\\' if quoted.is_some() => chars.next().unwrap_or(c),
+            _ => c,
+        });
+    }
+    let text = percent_encoding::percent_decode_str(&unquoted).decode_utf8();
+    text.ok().map(String::from)
+}
+
+/// True for `*/json` and `*/*+json`, whose data is a JSON value in the structured mode.
+fn is_json(content_type: &str) -> bool {
+    let kind = content_type.split(';').next().unwrap_or_default();
+    let kind = kind.trim().to_ascii_lowercase();
+    kind.ends_with("/json") || kind.ends_with("+json")
 }
 
 fn structured(body: &EventContent) -> Option<(BTreeMap<String, String>, EventContent)> {
@@ -99,10 +129,10 @@ fn structured(body: &EventContent) -> Option<(BTreeMap<String, String>, EventCon
         return None;
     };
     let mut fields: Map<String, Value> = serde_json::from_str(&protected(text)).ok()?;
-    let is_json = fields
+    let has_json = fields
         .get("datacontenttype")
         .and_then(Value::as_str)
-        .is_none_or(|kind| kind.contains("json"));
+        .is_none_or(is_json);
     let content = match (fields.remove("data_base64"), fields.remove("data")) {
         (Some(Value::String(encoded)), _) => EventContent {
             content_type: "application/octet-stream".to_owned(),
@@ -112,7 +142,8 @@ fn structured(body: &EventContent) -> Option<(BTreeMap<String, String>, EventCon
             },
             extensions: BTreeMap::new(),
         },
-        (_, Some(Value::String(text))) if !is_json => EventContent::json(text),
+        (_, Some(Value::String(text))) if !has_json => EventContent::json(text),
+        (_, None | Some(Value::Null)) if !has_json => EventContent::json(""),
         (_, data) => EventContent::json(
             restored(&data.unwrap_or_else(|| json!({})).to_string()).into_owned(),
         ),
@@ -143,7 +174,7 @@ pub(crate) fn write(event: &Event) -> String {
     });
     attributes.extend(known.as_object().cloned().unwrap_or_default());
     let (name, data) = match &content.data {
-        EventData::Text(text) if content.content_type.contains("json") => (
+        EventData::Text(text) if is_json(&content.content_type) => (
             "data",
             serde_json::from_str(&protected(text)).unwrap_or_else(|_| json!(text)),
         ),
@@ -211,6 +242,41 @@ mod tests {
             read(&[], &whole.replace("shop", "bank")).unwrap().id,
             structured.id
         );
+    }
+
+    #[test]
+    fn headers_are_decoded_as_the_binding_says() {
+        assert_eq!(decoded(r#""a \"b\" %C3%BC""#).unwrap(), r#"a "b" ü"#);
+        assert_eq!(decoded(r#"a\b""#).unwrap(), r#"a\b""#);
+        for (value, is_valid) in [
+            ("M%C3%BCller", true),
+            ("M%FCller", false),
+            ("%C0%A0", false),
+        ] {
+            let headers = BTreeMap::from([("ce-manesuser".to_owned(), value.to_owned())]);
+            assert_eq!(fault(&headers).is_none(), is_valid);
+            assert_eq!(user(&headers, &EventContent::json("")).is_some(), is_valid);
+        }
+    }
+
+    #[test]
+    fn only_json_types_have_json_data() {
+        for (kind, data, expected) in [
+            ("application/x-ndjson", r#","data":"1\n2""#, "1\n2"),
+            ("text/plain; name=json", r#","data":"a""#, "a"),
+            (
+                "application/LD+JSON; charset=utf-8",
+                r#","data":"a""#,
+                r#""a""#,
+            ),
+            ("text/plain", "", ""),
+        ] {
+            let whole = format!(
+                r#"{{"specversion":"1.0","id":"7","source":"s","type":"t","datacontenttype":"{kind}"{data}}}"#
+            );
+            let event = read(&[], &whole).unwrap();
+            assert_eq!(event.content.data.to_text(), expected);
+        }
     }
 
     #[test]

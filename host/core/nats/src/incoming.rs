@@ -4,6 +4,7 @@
 //! the end of the ledger, so the next leader continues in the same order.
 
 use super::RETRY;
+use super::cloud_events;
 use super::delayed::DelayedThreads;
 use super::message::{MessageEvent, PRINCIPAL, fingerprint, submitter};
 use super::partitions::{self, Move};
@@ -66,6 +67,13 @@ pub(super) async fn receive_from(
         let mut delayed = DelayedThreads::default();
         loop {
             let mut event = incoming.next().await?;
+            if event.is_marker() {
+                drop(unconfirmed.send((0, event)).await);
+                continue;
+            }
+            if let Some(why) = cloud_events::fault(&event.headers) {
+                event.unreadable.get_or_insert(why);
+            }
             if let Some(topic) = input.and_then(|input| input.topic.as_ref()) {
                 event.topic = topic.to_string();
             }

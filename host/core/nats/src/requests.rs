@@ -97,7 +97,7 @@ impl Request {
             unreadable,
             ..
         } = request;
-        if let Some(why) = unreadable {
+        if let Some(why) = unreadable.or_else(|| crate::cloud_events::fault(&headers)) {
             return Err(ApiError::new(
                 ErrorCode::Malformed,
                 format!("the request cannot be read, because {why}"),

@@ -161,6 +161,22 @@ fn chosen_headers_pass_and_only_a_section_lets_a_message_name_a_user() {
 }
 
 #[test]
+fn a_marker_and_a_name_with_invalid_escapes_start_no_flow() {
+    let server = NatsServer::start("");
+    let desk = desk(
+        &server,
+        "[nats.in.all]\nsubject = 'a.do'\nuser = 'ce-manesuser'",
+    );
+    let _up = desk.up();
+    let mut client = server.client();
+    client.publish_with(&[("Nats-Marker-Reason", "MaxAge")], "a.do", "");
+    client.publish_with(&[("ce-manesuser", "M%FCller")], "a.do", "[]");
+    let letters = json!(listed(&desk, "dead", 1)).to_string();
+    assert!(letters.contains("are not UTF-8"), "{letters}");
+    assert_eq!(listed(&desk, "flows", 1).len(), 1);
+}
+
+#[test]
 fn an_own_output_that_comes_back_is_a_dead_letter() {
     let server = NatsServer::start("");
     create(
