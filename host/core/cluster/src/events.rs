@@ -124,6 +124,7 @@ impl IncomingEvents {
             message,
             unreadable,
             skipped,
+            ..
         } = self.source.next().await?;
         let context = self.context.clone();
         let message = Message { message, context };

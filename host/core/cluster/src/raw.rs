@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_rustls::TlsConnector;
 
@@ -33,6 +33,8 @@ const PING_EVERY: Duration = Duration::from_millis(500);
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 /// The number of messages that wait in a subscription. Further ones are dropped.
 const WAITING_MAX: usize = 1 << 16;
+/// The same in bytes, unless the server allows messages of more than a quarter of this size.
+const WAITING_BYTES_MAX: usize = 64 << 20;
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
@@ -41,7 +43,8 @@ type Connection = BufReader<Box<dyn Stream>>;
 #[derive(Debug, Default)]
 struct Subscriptions {
     last: u64,
-    by_id: HashMap<u64, mpsc::Sender<RawMessage>>,
+    /// With the bytes that each can still take.
+    by_id: HashMap<u64, (mpsc::Sender<RawMessage>, Arc<Semaphore>)>,
     has_ended: bool,
     /// For each ping without an answer, the caller that waits for it.
     pings: VecDeque<Option<oneshot::Sender<()>>>,
@@ -56,6 +59,7 @@ struct Subscriptions {
 pub(crate) struct RawClient {
     outgoing: mpsc::UnboundedSender<Vec<u8>>,
     subscriptions: Arc<Mutex<Subscriptions>>,
+    waiting_bytes_max: usize,
 }
 
 #[derive(Debug)]
@@ -102,6 +106,7 @@ impl RawClient {
         let client = Self {
             outgoing,
             subscriptions: Arc::default(),
+            waiting_bytes_max: WAITING_BYTES_MAX.max(4 * info.max_payload),
         };
         let has_moved = move || main.server_info().server_id != wanted.server_id;
         tokio::spawn(client.clone().run(connection, queued, has_moved));
@@ -122,7 +127,8 @@ impl RawClient {
         subscriptions.last += 1;
         let id = subscriptions.last;
         if !subscriptions.has_ended {
-            subscriptions.by_id.insert(id, sender);
+            let room = Arc::new(Semaphore::new(self.waiting_bytes_max));
+            subscriptions.by_id.insert(id, (sender, room));
             self.send(format!("SUB {subject} {id}\r\n"));
         }
         RawSubscription {
@@ -228,8 +234,8 @@ impl RawClient {
             match timeout(SILENCE_MAX, Frame::read(&mut reader)).await?? {
                 Frame::Message(id, message) => {
                     let mut subscriptions = self.subscriptions.lock();
-                    if let Some(sender) = subscriptions.by_id.get(&id)
-                        && sender.try_send(*message).is_err()
+                    if let Some((sender, room)) = subscriptions.by_id.get(&id)
+                        && (message.within(room)).is_none_or(|fit| sender.try_send(fit).is_err())
                     {
                         subscriptions.dropped += 1;
                     }

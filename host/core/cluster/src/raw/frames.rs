@@ -4,7 +4,9 @@ use async_nats::{HeaderMap, HeaderName, HeaderValue, Message, ServerInfo, Status
 use bytes::Bytes;
 use std::io;
 use std::str::from_utf8;
+use std::sync::Arc;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The longest line before a payload. A server's default is 4 KiB, apart from its greeting.
 const LINE_BYTES_MAX: u64 = 1 << 20;
@@ -31,6 +33,8 @@ pub(crate) struct RawMessage {
     pub(crate) unreadable: Option<String>,
     /// The names of all missing headers, in lower case.
     pub(crate) skipped: Vec<String>,
+    /// Its share of the bytes that may wait in its subscription.
+    pub(crate) _room: Option<OwnedSemaphorePermit>,
 }
 
 fn malformed() -> io::Error {
@@ -97,6 +101,7 @@ impl Frame {
             },
             unreadable: None,
             skipped: Vec::new(),
+            _room: None,
         };
         raw.read_headers(&head);
         let id = from_utf8(id).ok().and_then(|id| id.parse().ok());
@@ -105,6 +110,15 @@ impl Frame {
 }
 
 impl RawMessage {
+    /// Takes its size from `room` until it is dropped. `None` if it does not fit.
+    pub(super) fn within(self, room: &Arc<Semaphore>) -> Option<Self> {
+        let bytes = u32::try_from(self.message.length).ok()?;
+        Some(Self {
+            _room: Some(room.clone().try_acquire_many_owned(bytes).ok()?),
+            ..self
+        })
+    }
+
     fn read_headers(&mut self, head: &[u8]) {
         let mut lines = head
             .split(|byte| *byte == b'\n')
@@ -183,6 +197,15 @@ mod tests {
         assert_eq!(raw.message.payload, "data");
         assert_eq!(rest, b"PING\r\n");
         *raw
+    }
+
+    #[tokio::test]
+    async fn a_message_waits_only_if_its_bytes_fit() {
+        let room = Arc::new(Semaphore::new(9));
+        let first = read(b"a", b"").await.within(&room).unwrap();
+        assert!(read(b"a", b"").await.within(&room).is_none());
+        drop(first);
+        assert!(read(b"a", b"").await.within(&room).is_some());
     }
 
     #[tokio::test]
