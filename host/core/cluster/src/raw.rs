@@ -177,6 +177,15 @@ impl RawClient {
         self.subscriptions.lock().refusal.take().map_or(Ok(()), Err)
     }
 
+    /// True if the server has refused something with this text. Other refusals stay for [`Self::check`].
+    pub(crate) fn has_refused(&self, text: &str) -> bool {
+        let mut subscriptions = self.subscriptions.lock();
+        let refusal = subscriptions
+            .refusal
+            .take_if(|refusal| refusal.contains(text));
+        refusal.is_some()
+    }
+
     /// The number of messages that were dropped since the last call.
     pub(crate) fn take_dropped(&self) -> u64 {
         std::mem::take(&mut self.subscriptions.lock().dropped)

@@ -340,6 +340,21 @@ fn credentials_go_only_to_a_named_server_and_a_refusal_is_reported() {
 }
 
 #[test]
+fn a_section_that_may_not_confirm_says_so() {
+    let server = NatsServer::start(
+        r#"no_auth_user: ada
+        authorization { users = [{ user: ada, password: pw, permissions: { publish: { deny: "$JS.ACK.>" } } }] }"#,
+    );
+    create(&server, &json!({ "name": "JOBS", "subjects": ["a.do"] }));
+    let desk = desk(&server, "[nats.in.jobs]\nstream = 'JOBS'");
+    let up = desk.up();
+    server.client().publish("a.do", "[]");
+    until("the missing permission", || {
+        up.errors().contains("publish on $JS.ACK.>").then_some(())
+    });
+}
+
+#[test]
 fn a_section_that_cannot_work_is_refused() {
     for (section, why) in [
         ("[nats.in.x]\ntopic = 'a.do'", "name a `stream`"),

@@ -17,6 +17,7 @@ const BATCH_BYTES: usize = 16 << 20;
 /// The time after which the server ends a request that it could not fill.
 const EXPIRES: Duration = Duration::from_secs(2);
 const SILENCE_MAX: Duration = Duration::from_secs(4);
+const FORBIDDEN: &str = "the server forbids this user to confirm messages, so it will stop delivering them; add the permission to publish on $JS.ACK.>";
 
 /// The deliveries of one consumer, with one open request at a time.
 #[derive(Debug)]
@@ -35,6 +36,8 @@ pub(super) struct Deliveries {
     missing: usize,
     /// Messages that no rival can have got too.
     checked: VecDeque<RawMessage>,
+    /// True once the permission to confirm was tried.
+    has_probed: bool,
 }
 
 impl Deliveries {
@@ -67,6 +70,7 @@ impl Deliveries {
             requests: 0,
             missing: 0,
             checked: VecDeque::new(),
+            has_probed: false,
         }
     }
 
@@ -78,6 +82,9 @@ impl Deliveries {
         loop {
             if let Some(message) = self.checked.pop_front() {
                 return Ok(message);
+            }
+            if self.client.has_refused("$JS.ACK.") {
+                return Err(ServerError::new(FORBIDDEN));
             }
             if self.missing == 0 {
                 (self.requests, self.missing) = (self.requests + 1, self.batch);
@@ -110,7 +117,11 @@ impl Deliveries {
 
     fn take(&mut self, raw: RawMessage) -> Result<(), ServerError> {
         // Only a delivery can be acknowledged. Its sender may have given it any status.
-        if raw.message.reply.is_some() {
+        if let Some(reply) = &raw.message.reply {
+            // A confirmation has no answer, so nobody would notice its refusal. This one only says that the work is in progress.
+            if !std::mem::replace(&mut self.has_probed, true) {
+                self.client.publish(reply, "", "+WPI");
+            }
             self.missing = self.missing.saturating_sub(1);
             self.checked.push_back(raw);
         } else if *raw.message.subject == *self.reply_subject() {
