@@ -20,6 +20,7 @@ from network import LOOPBACK
 SECTIONS = """
 [nats.in.notes]
 stream = "BENCH_from"
+start = "all"
 topic = "note"
 
 [nats.out.copies]

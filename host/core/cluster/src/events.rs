@@ -6,13 +6,18 @@
 
 mod moving;
 mod outgoing;
+mod progress;
 mod publisher;
 mod pull;
+mod survey;
 mod user_server;
 
 pub use outgoing::OutgoingEvents;
 pub use publisher::{FailedBatch, OutgoingMessage, Publisher};
 pub use user_server::{StreamReading, UserServer};
+
+pub use progress::{LostMessages, SourcePosition, SourceProgress, StreamLook};
+pub use survey::{LastRestore, StreamStart, StreamSurvey};
 
 use crate::connect::{describe, failed};
 use crate::nats::NatsServer;
@@ -74,6 +79,9 @@ pub struct IncomingEvent {
     pub has_own_id: bool,
     /// Its position in the stream.
     pub sequence: u64,
+    /// The time at which the stream has stored it, and the number of this delivery. Both are 0 on a plain subject.
+    pub time_ns: u64,
+    pub delivery: u64,
     /// The MIME type, if the message has one.
     pub content_type: Option<String>,
     /// The headers, by their names in lower case.
@@ -133,6 +141,9 @@ impl IncomingEvents {
             Some(headers.get(name)?.as_str().to_owned())
         };
         let (sequence, position) = self.source.count(&message)?;
+        let (time_ns, delivery) = message.info().map_or((0, 0), |info| {
+            (survey::nanos(info.published), info.consumer_sequence)
+        });
         let id = match (&self.prefix, &self.source) {
             // The user's stream has decided which messages are repetitions.
             (None, Source::Consumer(..)) => None,
@@ -153,6 +164,8 @@ impl IncomingEvents {
             has_own_id: id.is_some(),
             id: id.unwrap_or(position),
             sequence,
+            time_ns,
+            delivery,
             content_type: headers.get("content-type").cloned(),
             headers,
             data: message.payload.clone(),

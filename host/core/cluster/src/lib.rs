@@ -91,6 +91,10 @@ pub use events::{
     FailedBatch, IncomingEvent, IncomingEvents, OutgoingEvents, OutgoingMessage, Publisher,
     StreamReading, UserServer,
 };
+pub use events::{
+    LastRestore, LostMessages, SourcePosition, SourceProgress, StreamLook, StreamStart,
+    StreamSurvey,
+};
 pub use evidence::Loss;
 pub use identity::{HostIdentity, Term};
 pub use join::{JoinSnapshot, SnapshotDeployments};

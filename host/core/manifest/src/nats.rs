@@ -66,7 +66,7 @@ pub struct NatsInput {
     #[serde(default)]
     #[schemars(with = "Option<String>", extend("examples" = ["order.placed"]))]
     pub topic: Option<Topic>,
-    /// Where the host begins when it first reads the `stream`: at its oldest message, which is the default, or at the next new one.
+    /// Where the host begins when it first reads the `stream`: at its oldest message, or at the next new one. It is required if the stream already has messages.
     #[serde(default)]
     #[schemars(with = "String", extend("enum" = ["all", "new"]))]
     pub start: Option<NatsStart>,

@@ -137,7 +137,9 @@ pub fn check_change(key: &str, value: Option<&str>) -> Result<(), MemoryError> {
                 )),
             }
         }
-        Some(("schedules" | "once" | "partitions" | "nats", _)) if value.is_none() => Ok(()),
+        Some(("schedules" | "once" | "partitions" | "nats" | "sources", _)) if value.is_none() => {
+            Ok(())
+        }
         Some(("schedules", _)) => {
             Err("only agents set these schedules; use [schedule.NAME] in the manifest".to_owned())
         }

@@ -9,8 +9,9 @@ use super::delayed::DelayedThreads;
 use super::message::{MessageEvent, PRINCIPAL, fingerprint, submitter};
 use super::partitions::{self, Move};
 use super::refused;
+use super::source::Source;
 use manes_cluster::{IncomingEvent, IncomingEvents, ServerError, SharedLedger};
-use manes_engine::content::event::{EventContent, USER};
+use manes_engine::content::event::{EventContent, REREAD, USER};
 use manes_format::ids::{hash, hex};
 use manes_policy::topic::Topic;
 use manes_runtime::host::{Host, HostError, Submission};
@@ -18,11 +19,16 @@ use manes_runtime::manifest::NatsInput;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::mpsc;
+use tokio::time::{MissedTickBehavior, interval};
 
 /// Maximum number of messages that wait until their events are durable.
 const UNCONFIRMED_MAX: usize = 512;
 /// The time after which a message that no stream keeps tries a full queue again.
 const QUEUE_WAIT: Duration = Duration::from_millis(20);
+/// The time between two looks for messages that have left their stream.
+const REVIEW_EVERY: Duration = Duration::from_secs(3);
+/// A position that only passes the messages of other subjects is written after this many looks.
+const REVIEWS_PER_NOTE: u64 = 100;
 const ERASED: &str = "an earlier event had the same id, and its content is erased, so this message may repeat it; if it does not, send it with a new id";
 
 /// The answer to a message.
@@ -48,6 +54,7 @@ pub(super) async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infall
         host,
         shared.incoming_events().await?,
         Origin::Ledger(shared),
+        None,
     )
     .await
 }
@@ -56,6 +63,7 @@ pub(super) async fn receive_from(
     host: &Host,
     mut incoming: IncomingEvents,
     origin: Origin<'_>,
+    source: Option<&Source<'_>>,
 ) -> Result<Infallible, ServerError> {
     let (unconfirmed, recorded) = mpsc::channel(UNCONFIRMED_MAX);
     let (own, (foreign, moves)) = (partitions::own(host), mpsc::channel(UNCONFIRMED_MAX));
@@ -67,7 +75,9 @@ pub(super) async fn receive_from(
         let mut delayed = DelayedThreads::default();
         loop {
             let mut event = incoming.next().await?;
+            let is_reread = source.is_some_and(|source| source.deliver(&event));
             if event.is_marker() {
+                source.iter().for_each(|source| source.settle(&event));
                 drop(unconfirmed.send((0, event)).await);
                 continue;
             }
@@ -108,8 +118,17 @@ pub(super) async fn receive_from(
                 continue;
             }
             loop {
-                match record(host, &submitter, &event, &message, &mut delayed).await? {
+                match record(
+                    host,
+                    &submitter,
+                    (&event, is_reread),
+                    &message,
+                    &mut delayed,
+                )
+                .await?
+                {
                     Reply::Confirm(records) => {
+                        source.iter().for_each(|source| source.settle(&event));
                         break drop(unconfirmed.send((records, event)).await);
                     }
                     Reply::Delay if event.is_stored() => break event.delay(RETRY).await,
@@ -123,18 +142,49 @@ pub(super) async fn receive_from(
             partitions::move_messages(shared, host, moves).await;
         }
     };
-    tokio::join!(recording, confirm(host, recorded), moving).0
+    tokio::join!(recording, Box::pin(confirm(host, recorded, source)), moving).0
 }
 
-async fn confirm(host: &Host, mut recorded: mpsc::Receiver<(u64, IncomingEvent)>) {
+async fn confirm(
+    host: &Host,
+    mut recorded: mpsc::Receiver<(u64, IncomingEvent)>,
+    source: Option<&Source<'_>>,
+) {
     let mut durable = host.ledger().durable();
-    while let Some((records, event)) = recorded.recv().await {
-        if durable
-            .wait_for(|durable| *durable >= records)
-            .await
-            .is_ok()
-        {
-            event.confirm().await;
+    let (mut reviews, mut reviewed) = (interval(REVIEW_EVERY), 0_u64);
+    reviews.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        let mut batch = Vec::new();
+        let is_review = tokio::select! {
+            _ = recorded.recv_many(&mut batch, UNCONFIRMED_MAX) => false,
+            _ = reviews.tick(), if source.is_some() => true,
+        };
+        if batch.is_empty() && !is_review {
+            return;
+        }
+        let noted = match source {
+            Some(source) if is_review => {
+                reviewed += 1;
+                source
+                    .review(reviewed.is_multiple_of(REVIEWS_PER_NOTE))
+                    .await
+            }
+            Some(source) => source.note().await,
+            None => Ok(()),
+        };
+        if let Err(error) = noted {
+            // The server delivers the messages again.
+            tracing::debug!(%error, "cannot record the position in a stream");
+            continue;
+        }
+        for (records, event) in batch {
+            if durable
+                .wait_for(|durable| *durable >= records)
+                .await
+                .is_ok()
+            {
+                event.confirm().await;
+            }
         }
     }
 }
@@ -142,7 +192,7 @@ async fn confirm(host: &Host, mut recorded: mpsc::Receiver<(u64, IncomingEvent)>
 async fn record(
     host: &Host,
     submitter: &str,
-    event: &IncomingEvent,
+    (event, is_reread): (&IncomingEvent, bool),
     message: &MessageEvent,
     delayed: &mut DelayedThreads,
 ) -> Result<Reply, ServerError> {
@@ -158,7 +208,7 @@ async fn record(
     }
     let submitted = match &event.unreadable {
         Some(why) => Ok(Err(why.clone())),
-        None => submit(host, submitter, event, id.as_ref(), content).await,
+        None => submit(host, submitter, (event, is_reread), id.as_ref(), content).await,
     };
     let records = match submitted {
         Ok(Ok(records)) => Ok(records),
@@ -183,7 +233,7 @@ async fn record(
 async fn submit(
     host: &Host,
     submitter: &str,
-    event: &IncomingEvent,
+    (event, is_reread): (&IncomingEvent, bool),
     own_id: Option<&String>,
     content: &EventContent,
 ) -> Result<Result<u64, String>, HostError> {
@@ -203,12 +253,16 @@ async fn submit(
         .chain(of_content)
         .enumerate()
     {
-        let submission = Submission {
+        let mut submission = Submission {
             submitter: submitter.to_owned(),
             id,
             topic: event.topic.clone(),
             content: content.clone(),
         };
+        if is_reread {
+            let attributes = &mut submission.content.extensions;
+            attributes.insert(REREAD.to_owned(), "true".to_owned());
+        }
         // Submitting an erased message again would bring back the name of a forgotten user.
         let may_be_erased = is_of_sender || content.extensions.contains_key(USER);
         if tries == 0 && may_be_erased && host.has_erased_namesake(&submission).await? {

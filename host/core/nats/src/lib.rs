@@ -11,6 +11,7 @@ mod partitions;
 mod refused;
 pub mod requests;
 pub mod sections;
+mod source;
 
 use incoming::receive;
 use manes_cluster::{Problem, ServerError, SharedLedger};

@@ -6,13 +6,13 @@ use super::{LOOK, repeat};
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use super::source::{self, Source};
 use manes_cluster::{
-    Credentials, Problem, Publisher, ServerError, SharedAddress, SharedLedger, StreamReading,
-    UserServer,
+    Credentials, Problem, Publisher, ServerError, SharedAddress, SharedLedger, UserServer,
 };
 use manes_policy::topic::Pattern;
 use manes_runtime::host::Host;
-use manes_runtime::manifest::{Manifest, NatsInput, NatsOutput, NatsStart, VariableValue};
+use manes_runtime::manifest::{Manifest, NatsInput, NatsOutput, VariableValue};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -96,7 +96,7 @@ pub async fn try_all(
     let connect = || connect(ledger, Arc::new(manifest.clone()));
     let mut tried = Vec::new();
     for (name, input) in &manifest.nats.inputs {
-        let reached = async { try_input(&connect().await?, manifest, input).await };
+        let reached = async { try_input(&connect().await?, manifest, (name, input)).await };
         tried.push((format!("[nats.in.{name}]"), reached.await));
     }
     for (name, output) in &manifest.nats.outputs {
@@ -122,7 +122,7 @@ pub async fn try_all(
 async fn try_input(
     server: &UserServer,
     manifest: &Manifest,
-    input: &NatsInput,
+    (section, input): (&str, &NatsInput),
 ) -> Result<&'static str, ServerError> {
     let subject = input.subject.as_ref().map(|subject| subject.as_str());
     let Some(stream) = &input.stream else {
@@ -140,6 +140,15 @@ async fn try_input(
                 "the stream {stream} also stores the messages of [nats.out.{name}], which would become dead letters; add a `subject` that leaves them out"
             )));
         }
+    }
+    if let Some(reading) = source::reading(input, "") {
+        let is_own = |consumer: &str| {
+            let rest = consumer
+                .strip_prefix("manes-")
+                .and_then(|rest| rest.split_once('-'));
+            rest.is_some_and(|(_, name)| name == section)
+        };
+        Box::pin(server.check_reading(reading, is_own)).await?;
     }
     Ok(match is_queue {
         true => ", and takes its messages out of a work queue, so that no other program gets them",
@@ -301,23 +310,26 @@ async fn receive(
 ) -> Result<Infallible, ServerError> {
     let server = connect(ledger, host.manifest()).await?;
     let subject = input.subject.as_ref().map(|subject| subject.as_str());
-    let incoming = match &input.stream {
-        Some(stream) => {
-            let reading = StreamReading {
-                stream,
-                subject,
-                consumer: &consumer_of(host, name),
-                only_new: input.start == Some(NatsStart::New),
-            };
-            server.read(reading, || drop(starting)).await?
+    let consumer = consumer_of(host, name);
+    let (source, incoming) = match source::reading(input, &consumer) {
+        Some(reading) => {
+            let opened = Source::of_section(host, &server, (name, reading), || drop(starting));
+            let (source, incoming) = Box::pin(opened).await?;
+            (Some(source), incoming)
         }
         None => {
             let subscribed = server.subscribe(subject.unwrap_or_default()).await;
             drop(starting);
-            subscribed?
+            (None, subscribed?)
         }
     };
-    receive_from(host, incoming, Origin::Section(name, input)).await
+    receive_from(
+        host,
+        incoming,
+        Origin::Section(name, input),
+        source.as_ref(),
+    )
+    .await
 }
 
 async fn publish(

@@ -3,6 +3,9 @@
 use super::Service;
 use crate::cli::cmd::until;
 use crate::cli::desk::copy;
+use crate::shared::server::NatsServer;
+use crate::users::listed;
+use serde_json::json;
 use std::fs;
 
 #[test]
@@ -89,4 +92,43 @@ fn a_restore_revives_no_token() {
         let valid = ["kept", "leaked", "later"].map(|name| tokens.contains(name));
         assert_eq!(valid, [!is_new_machine, false, true], "{tokens}");
     }
+}
+
+#[test]
+fn a_restored_source_asks_before_it_writes_for_a_message_again() {
+    let (service, server) = (Service::new("shop/refund"), NatsServer::start(""));
+    let stream = json!({ "name": "ORDERS", "subjects": ["orders"] });
+    server
+        .client()
+        .insist("$JS.API.STREAM.CREATE.ORDERS", &stream);
+    let url = server.ledger("", "");
+    service.edit(
+        "[role.clerk]",
+        &format!("[nats]\nurl = '{url}'\n[nats.in.orders]\nstream = 'ORDERS'\ntopic = 'clerk'\n[role.clerk]"),
+    );
+    let store = |order: &str| server.client().request("orders", &json!(order));
+    let desk = &service.desk;
+    let await_done = |count: usize| {
+        until("the flows", || {
+            (listed(desk, "flows --status done", "flow").len() == count).then_some(())
+        });
+    };
+    let (up, backup) = (desk.up(), desk.folder().join("backup"));
+    store("before the backup");
+    await_done(1);
+    service.manes("backup").arg(&backup).ok();
+    store("after the backup");
+    await_done(2);
+    up.terminate();
+    store("never read");
+    fs::remove_dir_all(desk.ledger()).unwrap();
+    copy(&backup, &desk.ledger());
+    service.manes("restore --accept-head").ok();
+    let _up = desk.up();
+    let question = service.question();
+    await_done(2);
+    assert_eq!(service.refunds(), 3);
+    service.manes("answer").args([&question, "done"]).ok();
+    await_done(3);
+    assert_eq!(service.refunds(), 3);
 }

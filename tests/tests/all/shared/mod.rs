@@ -24,6 +24,7 @@ mod results;
 pub(crate) mod server;
 pub(crate) mod settings;
 mod sinks;
+mod sources;
 mod streams;
 mod subjects;
 mod sums;

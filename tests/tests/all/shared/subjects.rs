@@ -392,7 +392,10 @@ fn a_section_that_cannot_work_is_refused() {
 fn a_stream_that_is_read_again_brings_back_no_forgotten_user() {
     let server = NatsServer::start("");
     create(&server, &json!({ "name": "JOBS", "subjects": ["a.do"] }));
-    let desk = desk(&server, "[nats.in.jobs]\nstream = 'JOBS'\nuser = 'X-C'");
+    let desk = desk(
+        &server,
+        "[nats.in.jobs]\nstream = 'JOBS'\nstart = 'all'\nuser = 'X-C'",
+    );
     let mut client = server.client();
     client.publish_with(&[("X-C", "ada")], "a.do", "[]");
     let up = desk.up();

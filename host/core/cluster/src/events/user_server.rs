@@ -1,15 +1,18 @@
 //! The user's own subjects and streams. The host adds a consumer to such a stream, and changes nothing else.
 
+use super::progress::SourcePosition;
 use super::pull::Deliveries;
+use super::survey::{StreamStart, StreamSurvey};
 use super::{IncomingEvents, Source};
 use crate::address::{Credentials, SharedAddress};
 use crate::connect::{ConnectError, Connected, describe, failed};
 use crate::raw::RawClient;
 use crate::server::ServerError;
 use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, Info, pull::Config as PullConfig};
-use async_nats::jetstream::context::ConsumerInfoErrorKind;
 use async_nats::jetstream::stream::{RetentionPolicy, Stream};
+use futures_util::StreamExt as _;
 use manes_policy::topic::Pattern;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -31,10 +34,9 @@ pub struct UserServer {
 pub struct StreamReading<'a> {
     pub stream: &'a str,
     pub subject: Option<&'a str>,
-    /// The name of the durable consumer, which keeps the position.
+    /// The name of the durable consumer.
     pub consumer: &'a str,
-    /// True if a new consumer skips the messages that the stream already contains.
-    pub only_new: bool,
+    pub start: Option<StreamStart>,
 }
 
 impl Drop for UserServer {
@@ -148,17 +150,107 @@ impl UserServer {
         Ok(self.events(Source::Subject(self.raw.clone(), subscription, name, 0)))
     }
 
-    /// Receives the unconfirmed messages of a stream, in its order. Calls `registered` as soon as the stream keeps a position for them.
+    /// Finds the stream and the consumer.
     ///
     /// # Errors
-    /// The server does not answer, or refuses the consumer.
-    pub async fn read(
+    /// The server does not answer, or lacks the stream.
+    pub async fn survey(
         &self,
         reading: StreamReading<'_>,
-        registered: impl FnOnce(),
-    ) -> Result<IncomingEvents, ServerError> {
-        let consumer = self.consumer(reading).await?;
-        registered();
+    ) -> Result<Box<StreamSurvey>, ServerError> {
+        let stream = self.stream(reading.stream, reading.subject).await?;
+        let subject = reading.subject.unwrap_or_default();
+        let found = StreamSurvey::of(stream, reading.consumer, subject).await;
+        found.map_err(|error| self.explain(&about(reading.consumer, reading.stream), &*error))
+    }
+
+    /// Refuses the first reading of a stream if its `start` is missing or impossible.
+    ///
+    /// # Errors
+    /// The error names the cure.
+    pub async fn check_start(&self, reading: StreamReading<'_>) -> Result<(), ServerError> {
+        let name = reading.stream;
+        let request = json!({ "subjects_filter": reading.subject.unwrap_or_default() });
+        let context = &self.connected.context;
+        let found: Result<Value, _> = context
+            .request(format!("STREAM.INFO.{name}"), &request)
+            .await;
+        let found = found.map_err(|error| self.explain(&format!("the stream {name}"), &error))?;
+        let stored = match reading.subject {
+            None => found.pointer("/state/messages").and_then(Value::as_u64),
+            Some(_) => (found.pointer("/state/subjects").and_then(Value::as_object))
+                .map(|subjects| subjects.values().filter_map(Value::as_u64).sum::<u64>()),
+        };
+        let retention = found.pointer("/config/retention").and_then(Value::as_str);
+        let is_queue = retention == Some("workqueue");
+        let why = match (reading.start, stored.unwrap_or_default()) {
+            _ if retention.is_none() => format!("the server does not describe the stream {name}"),
+            (Some(StreamStart::New), _) if is_queue => format!(
+                "the stream {name} is a work queue, in which NATS lets no reader skip messages; write start = \"all\""
+            ),
+            (None, count @ 1..) => format!(
+                "the stream {name} already has {count} messages, so a new section must say where it starts; add start = \"all\" to begin a flow for each of them{}",
+                if is_queue {
+                    ""
+                } else {
+                    ", or start = \"new\" to skip them"
+                }
+            ),
+            _ => return Ok(()),
+        };
+        Err(ServerError::new(why))
+    }
+
+    /// Says what keeps a host from reading a stream, without changing anything. `is_own` recognises the name of its consumer.
+    ///
+    /// # Errors
+    /// The error names the cure.
+    pub async fn check_reading(
+        &self,
+        reading: StreamReading<'_>,
+        is_own: impl Fn(&str) -> bool,
+    ) -> Result<(), ServerError> {
+        let name = reading.stream;
+        let stream = self.stream(name, reading.subject).await?;
+        let config = &stream.cached_info().config;
+        let limits = config.consumer_limits.as_ref();
+        if config.retention == RetentionPolicy::Interest
+            && limits.is_some_and(|limits| !limits.inactive_threshold.is_zero())
+        {
+            return Err(ServerError::new(format!(
+                "the stream {name} removes an idle consumer, and with it the unread messages; remove inactive_threshold from its consumer_limits"
+            )));
+        }
+        let (mut listed, mut others) = (stream.consumers(), Vec::new());
+        while let Some(consumer) = listed.next().await {
+            match consumer {
+                Ok(consumer) if !is_own(&consumer.name) => others.push(consumer),
+                // A host needs no permission to list consumers, so there may be one of its own.
+                _ => return Ok(()),
+            }
+        }
+        let overlaps = |other: &String| {
+            let read = reading.subject.unwrap_or(">").parse::<Pattern>();
+            matches!((read, other.parse::<Pattern>()), (Ok(read), Ok(other)) if read.overlaps(&other))
+        };
+        let rival = others.iter().find(|other| {
+            let (one, several) = (&other.config.filter_subject, &other.config.filter_subjects);
+            (one.is_empty() && several.is_empty()) || overlaps(one) || several.iter().any(overlaps)
+        });
+        if let Some(rival) = rival.filter(|_| config.retention == RetentionPolicy::WorkQueue) {
+            return Err(ServerError::new(format!(
+                "the stream {name} is a work queue whose consumer {} already takes these messages; remove it, or choose another `subject`",
+                rival.name
+            )));
+        }
+        self.check_start(reading).await
+    }
+
+    /// Receives the unconfirmed messages of a consumer, in the order of its stream.
+    ///
+    /// # Errors
+    /// The server does not answer.
+    pub async fn read(&self, consumer: Box<Info>) -> Result<IncomingEvents, ServerError> {
         let domain = self.connected.login.credentials.domain.as_ref();
         let api = domain.map_or_else(|| "$JS.API.".to_owned(), |name| format!("$JS.{name}.API."));
         let deliveries = Deliveries::new(
@@ -184,33 +276,74 @@ impl UserServer {
         Ok(events)
     }
 
-    async fn consumer(&self, reading: StreamReading<'_>) -> Result<Info, ServerError> {
-        let stream = self.stream(reading.stream, reading.subject).await?;
-        let about = format!(
-            "the consumer {} of the stream {}",
-            reading.consumer, reading.stream
-        );
-        let filter = reading.subject.unwrap_or_default();
-        let deliver_policy = match stream.consumer_info(reading.consumer).await {
-            Ok(known) if known.config.filter_subject == filter => return Ok(known),
-            Ok(known) => known.config.deliver_policy,
-            Err(error) if error.kind() != ConsumerInfoErrorKind::NotFound => {
-                return Err(self.explain(&about, &error));
+    /// Makes sure that the stream has a consumer which delivers all messages from `position` on.
+    ///
+    /// # Errors
+    /// The server does not answer, or refuses the consumer.
+    pub async fn register(
+        &self,
+        survey: &StreamSurvey,
+        position: &SourcePosition,
+    ) -> Result<Box<Info>, ServerError> {
+        let (stream, name) = (&survey.stream, survey.name.as_str());
+        let policy = survey.policy(position)?;
+        // Such a stream deletes the messages for which no consumer waits.
+        let is_fleeting = survey.retention() == RetentionPolicy::Interest;
+        let keeper = format!("{name}~keeper");
+        let consumer = match &survey.consumer {
+            Some(_) if position.must_rewind => {
+                if is_fleeting {
+                    self.create(survey, &keeper, policy).await?;
+                }
+                stream.delete_consumer(name).await.map_err(|error| {
+                    ServerError::new(format!(
+                        "{} is ahead of the ledger, and cannot be replaced ({}); let this user publish on $JS.API.CONSUMER.DELETE.{2}.*, or run `nats consumer rm {2} {name}`",
+                        about(name, &position.stream),
+                        describe(&error),
+                        position.stream
+                    ))
+                })?;
+                self.create(survey, name, policy).await?
             }
-            Err(_) if reading.only_new => DeliverPolicy::New,
-            Err(_) => DeliverPolicy::All,
+            Some(known) if known.config.filter_subject == survey.subject => Box::new(known.clone()),
+            Some(known) => {
+                self.create(survey, name, known.config.deliver_policy)
+                    .await?
+            }
+            None => self.create(survey, name, policy).await?,
         };
+        if is_fleeting
+            && stream.consumer_info(&keeper).await.is_ok()
+            && let Err(error) = stream.delete_consumer(&keeper).await
+        {
+            let what = about(&keeper, &position.stream);
+            tracing::warn!("cannot delete {what}, which is no longer needed: {error}");
+        }
+        Ok(consumer)
+    }
+
+    async fn create(
+        &self,
+        survey: &StreamSurvey,
+        name: &str,
+        deliver_policy: DeliverPolicy,
+    ) -> Result<Box<Info>, ServerError> {
         let config = PullConfig {
-            durable_name: Some(reading.consumer.to_owned()),
+            durable_name: Some(name.to_owned()),
             description: Some("The position of a Manes ledger in this stream.".to_owned()),
-            filter_subject: filter.to_owned(),
+            filter_subject: survey.subject.clone(),
             deliver_policy,
             ack_policy: AckPolicy::Explicit,
             ack_wait: CONFIRM_MAX,
             ..PullConfig::default()
         };
-        let created = stream.create_consumer(config).await;
-        let created = created.map_err(|error| self.explain(&about, &error))?;
-        Ok(created.cached_info().clone())
+        let what = about(name, &survey.stream.cached_info().config.name);
+        let created = Box::pin(survey.stream.create_consumer(config)).await;
+        let created = created.map_err(|error| self.explain(&what, &error))?;
+        Ok(Box::new(created.cached_info().clone()))
     }
+}
+
+fn about(consumer: &str, stream: &str) -> String {
+    format!("the consumer {consumer} of the stream {stream}")
 }

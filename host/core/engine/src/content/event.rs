@@ -44,6 +44,8 @@ pub const PLANNED: &str = "planned";
 pub const WEBHOOK: &str = "webhook/";
 /// The beginning of the source of an event from a section of `[nats]`.
 pub const NATS_SECTION: &str = "nats/";
+/// The extension attribute of a message from a stream that may have been an event in the records that a restore has lost.
+pub const REREAD: &str = "manesreread";
 /// The extension attribute of an event from a webhook whose text counts for `from event`.
 pub const TRUSTED: &str = "manestrusted";
 /// The extension attribute with the earlier messages that a chat client has sent, as JSON.
@@ -222,7 +224,7 @@ impl EventContent {
     pub fn public_extensions(&self) -> impl Iterator<Item = (&String, &String)> {
         self.extensions
             .iter()
-            .filter(|(name, _)| ![TURN, FILES].contains(&name.as_str()))
+            .filter(|(name, _)| ![TURN, FILES, REREAD].contains(&name.as_str()))
     }
 
     /// The extension attributes that are equal in all tries of one request, whatever has happened in its thread between them.
@@ -235,7 +237,7 @@ impl EventContent {
         };
         self.extensions
             .iter()
-            .filter(|(name, _)| !derived.contains(&name.as_str()))
+            .filter(|(name, _)| !derived.contains(&name.as_str()) && name.as_str() != REREAD)
             .map(|(name, value)| match name.as_str() {
                 FILES if let Some(files) = without_readings(value) => (name, files.into()),
                 GRAPH if let Some(options) = without_modes(value) => (name, options.into()),

@@ -4,7 +4,7 @@ use super::{FullQueue, RouterAction, RouterState, UnroutedEvent, no_subscriber};
 use crate::activation::open_activations::{OpenActivation, QueuedEvent};
 use crate::router::agent::AgentQueue;
 use crate::router::routes::line_of;
-use manes_engine::content::event::{Event, PLANNED};
+use manes_engine::content::event::{Event, NATS_SECTION, PLANNED, REREAD};
 use manes_engine::content::time::rfc3339;
 use manes_engine::limits::HOPS_MAX;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
@@ -24,6 +24,17 @@ fn was_planned_by(entry: &Entry, time_ns: u64) -> bool {
     planned.is_none_or(|planned| planned <= rfc3339(time_ns))
 }
 
+/// True for a message from NATS that the lost records of a restore may have handled.
+fn is_reread(entry: &Entry) -> bool {
+    let envelope = &entry.envelope;
+    let sender = envelope.principal.as_deref().unwrap_or_default();
+    (sender.starts_with(NATS_SECTION) || sender == "client/nats")
+        && envelope.origin.is_none()
+        && (entry.body.as_deref())
+            .and_then(|body| Event::from_record(envelope, body))
+            .is_some_and(|event| event.content.extensions.contains_key(REREAD))
+}
+
 impl RouterState {
     pub(super) fn event(&mut self, entry: &Entry) -> Vec<RouterAction> {
         let envelope = &entry.envelope;
@@ -36,6 +47,9 @@ impl RouterState {
             if self.restored_ns > 0 && was_planned_by(entry, self.restored_ns) {
                 self.flows.note_repetition(&flow);
             }
+        }
+        if is_reread(entry) {
+            self.reread.insert(flow);
         }
         let topic = envelope.topic.clone().unwrap_or_default();
         let takers = self.routes.takers(envelope);

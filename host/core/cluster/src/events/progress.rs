@@ -1,0 +1,210 @@
+//! The position of a ledger in a stream, and how it follows the deliveries.
+//!
+//! A message has the same id in each delivery, so reading too much is harmless. The position is in the ledger before a message is
+//! confirmed. So a message behind it that the stream no longer has is lost, and one that is confirmed was handled in lost records.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What the ledger keeps about a stream that it reads. Times are those of the server.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SourcePosition {
+    pub(super) stream: String,
+    pub(super) subject: String,
+    pub(super) created_ns: u64,
+    /// All earlier messages are accounted for.
+    pub(super) next: u64,
+    /// No message from `next` on is older. Unlike a sequence number, this also holds if the stream goes back or is created again.
+    pub(super) time_ns: Option<u64>,
+    /// The messages from `next` up to this one are accounted for too, except for `waiting` of them.
+    pub(super) end: u64,
+    pub(super) waiting: u64,
+    /// The number of the consumer's last delivery.
+    pub(super) delivery: u64,
+    /// The record of the last restore that was considered.
+    pub(super) restored_at: u64,
+    /// Earlier messages may have been events in records that a restore has lost.
+    pub(super) reread_end: u64,
+    /// True while the consumer is ahead of this position, and has to be replaced.
+    pub(super) must_rewind: bool,
+    /// The messages that are gone, and that nobody has been told about.
+    pub(super) lost: u64,
+}
+
+/// What a stream contains at one moment.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct StreamLook {
+    pub(super) first: u64,
+    pub(super) last: u64,
+    pub(super) last_ns: u64,
+    /// True if the consumer then had nothing to deliver, and waited for no confirmation.
+    pub(super) is_drained: bool,
+}
+
+/// Messages that have left a stream without becoming events.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostMessages {
+    /// Equal if the same loss is found again.
+    pub id: String,
+    pub stream: String,
+    pub count: u64,
+    /// False if some of them may have had subjects that are not read.
+    pub is_exact: bool,
+}
+
+/// A position that moves with the messages of one connection.
+#[derive(Debug)]
+pub struct SourceProgress {
+    position: SourcePosition,
+    /// True if the consumer gets every message of its stream.
+    is_exact: bool,
+    /// The times of the delivered messages that are not in the ledger yet.
+    open: BTreeMap<u64, u64>,
+    /// The highest sequence number of this connection, with its time.
+    newest: Option<(u64, u64)>,
+    looked: Option<StreamLook>,
+}
+
+impl SourceProgress {
+    pub(super) const fn new(position: SourcePosition, is_exact: bool) -> Self {
+        Self {
+            position,
+            is_exact,
+            open: BTreeMap::new(),
+            newest: None,
+            looked: None,
+        }
+    }
+
+    /// Notes a delivery. Returns true if the message may have been handled before a restore.
+    pub fn deliver(&mut self, sequence: u64, time_ns: u64, delivery: u64) -> bool {
+        let position = &mut self.position;
+        if self.is_exact {
+            position.lost += sequence.saturating_sub(position.end);
+        }
+        position.end = position.end.max(sequence + 1);
+        position.delivery = position.delivery.max(delivery);
+        self.open.insert(sequence, time_ns);
+        self.newest = self.newest.max(Some((sequence, time_ns)));
+        sequence < position.reread_end
+    }
+
+    /// Notes that a message has its place in the ledger, or needs none.
+    pub fn settle(&mut self, sequence: u64) {
+        self.open.remove(&sequence);
+    }
+
+    /// Learns what no delivery tells: which messages are gone, and which have other subjects. A consumer may lag behind its stream,
+    /// so this judges only what the previous look has shown. Returns true if the stream has dropped the messages at `noted`.
+    pub fn look(&mut self, now: StreamLook, noted: &SourcePosition) -> bool {
+        let is_urgent = now.first > noted.end;
+        let Some(before) = self.looked.replace(now) else {
+            return is_urgent;
+        };
+        let passed = match now.is_drained {
+            true => before.last + 1,
+            false => before.first,
+        };
+        let still_open = self.open.split_off(&passed);
+        let vanished = std::mem::replace(&mut self.open, still_open).len() as u64;
+        let position = &mut self.position;
+        position.lost += vanished;
+        if now.is_drained {
+            if self.is_exact {
+                position.lost += passed.saturating_sub(position.end);
+            }
+            position.end = position.end.max(passed);
+            if self.newest.map_or(position.next, |(last, _)| last + 1) < passed {
+                self.newest = Some((before.last, before.last_ns + 1));
+            }
+        } else if vanished > 0 {
+            position.lost += passed.saturating_sub(position.end);
+            position.end = position.end.max(passed);
+        }
+        is_urgent
+    }
+
+    /// The loss that has to be reported.
+    #[must_use]
+    pub fn loss(&self) -> Option<LostMessages> {
+        let position = &self.position;
+        (position.lost > 0).then(|| LostMessages {
+            id: format!(
+                "lost-{}-{}-{}",
+                position.created_ns, position.end, position.lost
+            ),
+            stream: position.stream.clone(),
+            count: position.lost,
+            is_exact: self.is_exact,
+        })
+    }
+
+    /// Notes that a loss is in the ledger.
+    pub const fn report(&mut self, loss: &LostMessages) {
+        self.position.lost = self.position.lost.saturating_sub(loss.count);
+    }
+
+    #[must_use]
+    pub fn position(&self) -> SourcePosition {
+        let mut position = self.position.clone();
+        let oldest = self.open.first_key_value().map(|(first, at)| (*first, *at));
+        if let Some((next, time_ns)) = oldest.or(self.newest.map(|(last, at)| (last + 1, at))) {
+            (position.next, position.time_ns) = (next, Some(time_ns));
+            position.waiting = self.open.len() as u64;
+        }
+        position
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn progress(is_exact: bool) -> SourceProgress {
+        let position = SourcePosition {
+            next: 1,
+            end: 1,
+            ..SourcePosition::default()
+        };
+        SourceProgress::new(position, is_exact)
+    }
+
+    #[test]
+    fn a_position_stays_before_a_delayed_message() {
+        let mut progress = progress(true);
+        for sequence in 1..4 {
+            progress.deliver(sequence, 10 * sequence, sequence);
+        }
+        progress.settle(1);
+        progress.settle(3);
+        let position = progress.position();
+        assert_eq!(
+            (position.next, position.time_ns, position.waiting),
+            (2, Some(20), 1)
+        );
+        progress.settle(2);
+        assert_eq!((progress.position().next, progress.loss()), (4, None));
+    }
+
+    #[test]
+    fn messages_that_are_gone_count_once_and_other_subjects_never() {
+        for (is_exact, lost) in [(true, 8), (false, 1)] {
+            let mut progress = progress(is_exact);
+            progress.deliver(1, 10, 1);
+            progress.deliver(5, 50, 2);
+            progress.settle(5);
+            let look = StreamLook {
+                first: 10,
+                last: 9,
+                last_ns: 90,
+                is_drained: true,
+            };
+            for _ in 0..3 {
+                progress.look(look, &SourcePosition::default());
+            }
+            assert_eq!(progress.loss().unwrap().count, lost);
+            assert_eq!(progress.position().next, 10);
+        }
+    }
+}

@@ -1,0 +1,271 @@
+//! Compares the position of a ledger with the stream and the consumer that it finds, and decides where to continue.
+
+use super::progress::{SourcePosition, SourceProgress, StreamLook};
+use crate::server::ServerError;
+use async_nats::datetime::{DateTime, from_nanos};
+use async_nats::jetstream::consumer::{DeliverPolicy, Info as ConsumerInfo};
+use async_nats::jetstream::context::ConsumerInfoErrorKind;
+use async_nats::jetstream::stream::{Info, RetentionPolicy, Stream};
+use manes_policy::topic::Pattern;
+
+/// Where a ledger begins that has never read a stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StreamStart {
+    All,
+    New,
+}
+
+/// The last restore of a ledger. Both numbers are 0 without one.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct LastRestore {
+    pub record: u64,
+    pub time_ns: u64,
+}
+
+/// A stream and a consumer, as a host has found them when it connected.
+#[derive(Debug)]
+pub struct StreamSurvey {
+    pub(super) stream: Stream,
+    pub(super) name: String,
+    pub(super) subject: String,
+    pub(super) consumer: Option<ConsumerInfo>,
+    info: Info,
+}
+
+/// An empty stream has times in the year 1, which become 0.
+pub(super) fn nanos(time: DateTime) -> u64 {
+    u64::try_from(time.unix_timestamp_nanos()).unwrap_or_default()
+}
+
+impl StreamSurvey {
+    pub(super) async fn of(
+        stream: Stream,
+        name: &str,
+        subject: &str,
+    ) -> Result<Box<Self>, async_nats::Error> {
+        let consumer = match stream.consumer_info(name).await {
+            Ok(consumer) => Some(consumer),
+            Err(error) if error.kind() == ConsumerInfoErrorKind::NotFound => None,
+            Err(error) => return Err(error.into()),
+        };
+        // An older state could make the consumer seem ahead of its stream.
+        let info = stream.get_info().await?;
+        Ok(Box::new(Self {
+            stream,
+            name: name.to_owned(),
+            subject: subject.to_owned(),
+            consumer,
+            info,
+        }))
+    }
+
+    pub(super) const fn retention(&self) -> RetentionPolicy {
+        self.info.config.retention
+    }
+
+    /// True if only the limits of the stream remove its messages, and no confirmation does.
+    #[must_use]
+    pub fn keeps_messages(&self) -> bool {
+        self.retention() == RetentionPolicy::Limits
+    }
+
+    /// True if each sequence number belongs to a message that is read.
+    fn is_exact(&self) -> bool {
+        let config = &self.info.config;
+        let is_read = |own: &String| match (self.subject.parse::<Pattern>(), own.parse::<Pattern>())
+        {
+            (Ok(read), Ok(own)) => read.covers(&own),
+            _ => false,
+        };
+        let is_plain =
+            config.sources.as_ref().is_none_or(Vec::is_empty) && config.subject_transform.is_none();
+        config.mirror.is_none()
+            && (self.subject.is_empty() || (is_plain && config.subjects.iter().all(is_read)))
+    }
+
+    /// True if neither the ledger nor the server knows a position in this stream.
+    #[must_use]
+    pub fn is_unread(&self, noted: Option<&SourcePosition>) -> bool {
+        self.consumer.is_none() && noted.is_none_or(|noted| noted.stream != self.info.config.name)
+    }
+
+    /// The position from which to continue. It must be in the ledger before the consumer is changed.
+    #[must_use]
+    pub fn resume(
+        &self,
+        noted: Option<SourcePosition>,
+        start: StreamStart,
+        restore: LastRestore,
+    ) -> SourcePosition {
+        let noted = noted.filter(|noted| noted.stream == self.info.config.name);
+        let mut position = match (noted, &self.consumer) {
+            (Some(noted), _) => self.compare(noted, restore),
+            (None, Some(consumer)) => self.adopt(consumer, restore),
+            (None, None) => self.begin(start),
+        };
+        position.stream.clone_from(&self.info.config.name);
+        position.subject.clone_from(&self.subject);
+        position.created_ns = nanos(self.info.created);
+        position.restored_at = restore.record;
+        let kept = self.consumer.as_ref().filter(|_| !position.must_rewind);
+        let delivered = kept.map_or(0, |consumer| consumer.delivered.consumer_sequence);
+        position.delivery = position.delivery.min(delivered);
+        position
+    }
+
+    /// Follows the deliveries of a consumer that is at `position`.
+    #[must_use]
+    pub fn follow(&self, mut position: SourcePosition) -> SourceProgress {
+        position.must_rewind = false;
+        SourceProgress::new(position, self.is_exact())
+    }
+
+    /// The sequence number from which on a missing message is a loss. What was removed before the ledger knew the stream is none.
+    fn counted_from(&self, next: u64) -> u64 {
+        let state = &self.info.state;
+        let (first, end) = (state.first_sequence.max(1), state.last_sequence + 1);
+        match first + state.messages < end {
+            true => end,
+            false => next.max(first).min(end),
+        }
+    }
+
+    fn begin(&self, start: StreamStart) -> SourcePosition {
+        let state = &self.info.state;
+        let (next, time_ns) = match start {
+            StreamStart::All => (state.first_sequence.max(1), 0),
+            StreamStart::New => (state.last_sequence + 1, nanos(state.last_timestamp) + 1),
+        };
+        SourcePosition {
+            next,
+            time_ns: Some(time_ns),
+            end: self.counted_from(next),
+            ..SourcePosition::default()
+        }
+    }
+
+    fn adopt(&self, consumer: &ConsumerInfo, restore: LastRestore) -> SourcePosition {
+        let delivered = &consumer.delivered;
+        let mut position = SourcePosition {
+            next: consumer.ack_floor.stream_sequence + 1,
+            end: self.counted_from(delivered.stream_sequence + 1),
+            delivery: delivered.consumer_sequence,
+            ..SourcePosition::default()
+        };
+        // A backup without a position does not tell which of the deliveries before its restore it contains.
+        let active_ns = nanos(delivered.last_active.unwrap_or(consumer.created));
+        if delivered.consumer_sequence > 0 && active_ns < restore.time_ns {
+            position.reread_end = delivered.stream_sequence + 1;
+            position.must_rewind = self.retention() != RetentionPolicy::WorkQueue;
+            match consumer.config.deliver_policy {
+                DeliverPolicy::All => position.time_ns = Some(0),
+                DeliverPolicy::ByStartSequence { start_sequence } => position.next = start_sequence,
+                DeliverPolicy::ByStartTime { start_time } => {
+                    position.time_ns = Some(nanos(start_time))
+                }
+                _ => position.time_ns = Some(nanos(consumer.created)),
+            }
+        }
+        position
+    }
+
+    fn compare(&self, mut position: SourcePosition, restore: LastRestore) -> SourcePosition {
+        let state = &self.info.state;
+        let (consumer, end) = (self.consumer.as_ref(), state.last_sequence + 1);
+        let mut is_restored = restore.record > position.restored_at;
+        let is_another = consumer.is_none() && nanos(self.info.created) != position.created_ns;
+        if is_another || end < position.end {
+            let is_fresh = self.renumber(&mut position);
+            is_restored &= !is_fresh || nanos(self.info.created) < restore.time_ns;
+        }
+        // Confirmations that the ledger does not know reveal a restore from a snapshot of the disk.
+        let floor = consumer.map(|consumer| &consumer.ack_floor);
+        let unknown = floor.map_or(0, |floor| {
+            floor.consumer_sequence.saturating_sub(position.delivery)
+        });
+        let first_unread = position.next.max(state.first_sequence);
+        is_restored |= unknown > 0
+            && floor.is_some_and(|floor| floor.stream_sequence >= first_unread.max(position.end));
+        let delivered = consumer.map(|consumer| consumer.delivered.stream_sequence);
+        if is_restored {
+            let reread_end = delivered.map_or(end, |last| end.min(last + 1));
+            position.reread_end = position.reread_end.max(reread_end);
+            position.must_rewind |= self.retention() != RetentionPolicy::WorkQueue
+                && delivered.is_some_and(|last| last >= first_unread);
+        }
+        position.must_rewind |= delivered.is_some_and(|last| last >= end);
+
+        let vanished = position
+            .waiting
+            .min(state.first_sequence.saturating_sub(position.next));
+        let gone = vanished + state.first_sequence.saturating_sub(position.end);
+        // Other programs take their own subjects out of a stream that keeps only unconfirmed messages.
+        position.lost += match self.retention() {
+            _ if self.is_exact() => gone,
+            RetentionPolicy::Limits => gone,
+            RetentionPolicy::Interest if is_restored || consumer.is_none() => gone,
+            RetentionPolicy::WorkQueue if is_restored => unknown,
+            _ => 0,
+        };
+        position.waiting -= vanished;
+        position.end = position.end.max(state.first_sequence);
+        if position.subject != self.subject {
+            position.end = end;
+        }
+        position
+    }
+
+    /// Gives up the sequence numbers of a stream that was created again or went back. Returns true if all of its messages are new.
+    fn renumber(&self, position: &mut SourcePosition) -> bool {
+        let (config, state) = (&self.info.config, &self.info.state);
+        let created_ns = nanos(self.info.created);
+        tracing::warn!(
+            "the stream {} was created again or has gone back, so the messages that were still unread in it may be lost; the host continues with the first message that it does not know",
+            config.name
+        );
+        let is_fresh = config.mirror.is_none()
+            && created_ns
+                > position
+                    .created_ns
+                    .max(position.time_ns.unwrap_or_default())
+            && (state.messages == 0 || nanos(state.first_timestamp) >= created_ns);
+        if is_fresh {
+            let first = config.first_sequence.unwrap_or_default().max(1);
+            (position.next, position.end, position.reread_end) = (first, first, 0);
+            position.time_ns = Some(0);
+        } else {
+            position.end = state.last_sequence + 1;
+            position.next = position.next.min(position.end);
+            position.reread_end = position.reread_end.min(position.end);
+        }
+        position.waiting = 0;
+        is_fresh
+    }
+
+    /// Where a new consumer begins. A work queue contains only unconfirmed messages, and allows no choice.
+    pub(super) fn policy(&self, position: &SourcePosition) -> Result<DeliverPolicy, ServerError> {
+        Ok(match position.time_ns {
+            _ if self.retention() == RetentionPolicy::WorkQueue => DeliverPolicy::All,
+            Some(0 | 1) => DeliverPolicy::All,
+            Some(time_ns) => DeliverPolicy::ByStartTime {
+                start_time: from_nanos(i128::from(time_ns)).map_err(ServerError::new)?,
+            },
+            None => DeliverPolicy::ByStartSequence {
+                start_sequence: position.next.max(1),
+            },
+        })
+    }
+
+    /// What the stream contains now. `None` if the server does not tell, or if the stream is another one.
+    pub async fn look(&self) -> Option<StreamLook> {
+        let info = self.stream.get_info().await.ok();
+        let state = info.filter(|info| info.created == self.info.created)?.state;
+        let consumer = self.stream.consumer_info(&self.name).await.ok()?;
+        Some(StreamLook {
+            first: state.first_sequence,
+            last: state.last_sequence,
+            last_ns: nanos(state.last_timestamp),
+            is_drained: consumer.num_pending == 0 && consumer.num_ack_pending == 0,
+        })
+    }
+}

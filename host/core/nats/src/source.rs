@@ -1,0 +1,189 @@
+//! Keeps the position of a stream in the ledger's memory, and reports the messages that are gone.
+
+use super::message::submitter;
+use manes_cluster::{
+    IncomingEvent, IncomingEvents, LastRestore, LostMessages, ServerError, SourcePosition,
+    SourceProgress, StreamReading, StreamStart, StreamSurvey, UserServer,
+};
+use manes_engine::content::event::EventContent;
+use manes_runtime::host::{Host, Submission};
+use manes_runtime::manifest::{NatsInput, NatsStart};
+use parking_lot::Mutex;
+use serde_json::json;
+
+/// A stream that this host reads.
+pub(super) struct Source<'a> {
+    host: &'a Host,
+    /// The principal of its events.
+    submitter: String,
+    survey: Box<StreamSurvey>,
+    progress: Mutex<SourceProgress>,
+    /// The position in the ledger.
+    noted: Mutex<SourcePosition>,
+}
+
+/// What a section reads, if it names a stream.
+pub(super) fn reading<'a>(input: &'a NatsInput, consumer: &'a str) -> Option<StreamReading<'a>> {
+    Some(StreamReading {
+        stream: input.stream.as_deref()?,
+        subject: input.subject.as_ref().map(|subject| subject.as_str()),
+        consumer,
+        start: input.start.map(|start| match start {
+            NatsStart::All => StreamStart::All,
+            NatsStart::New => StreamStart::New,
+        }),
+    })
+}
+
+fn key(submitter: &str) -> String {
+    format!("sources/{submitter}")
+}
+
+async fn read_position(
+    host: &Host,
+    submitter: &str,
+) -> Result<Option<SourcePosition>, ServerError> {
+    let entries = host.memory().entries().await.map_err(ServerError::new)?;
+    let stored = entries.get(&key(submitter)).map_err(ServerError::new)?;
+    let position = stored.map(|entry| serde_json::from_str::<SourcePosition>(&entry.value));
+    position.transpose().map_err(ServerError::new)
+}
+
+/// Returns when the position and all earlier records are durable.
+async fn write_position(
+    host: &Host,
+    submitter: &str,
+    position: &SourcePosition,
+) -> Result<(), ServerError> {
+    let value = serde_json::to_string(position).map_err(ServerError::new)?;
+    let written = host.write_memory(key(submitter), Some(value), None, "host");
+    written.await.map_err(ServerError::new)?;
+    let records = *host.ledger().ordered().borrow();
+    let mut durable = host.ledger().durable();
+    let reached = durable
+        .wait_for(|durable| *durable >= records)
+        .await
+        .map(drop);
+    reached.map_err(ServerError::new)
+}
+
+async fn last_restore(host: &Host) -> Result<LastRestore, ServerError> {
+    let record = host.restored_at().await.map_err(ServerError::new)?;
+    if record == 0 {
+        return Ok(LastRestore::default());
+    }
+    let entry = host
+        .ledger()
+        .read(record, 1)
+        .map_err(ServerError::new)?
+        .pop();
+    let time_ns = entry.map_or(0, |entry| entry.envelope.time_ns);
+    Ok(LastRestore { record, time_ns })
+}
+
+impl<'a> Source<'a> {
+    /// Continues the section `name`. Calls `registered` as soon as the stream keeps its messages for it.
+    pub(super) async fn of_section(
+        host: &'a Host,
+        server: &UserServer,
+        (name, reading): (&str, StreamReading<'_>),
+        registered: impl FnOnce(),
+    ) -> Result<(Self, IncomingEvents), ServerError> {
+        let submitter = submitter(name);
+        let survey = server.survey(reading).await?;
+        let noted = read_position(host, &submitter).await?;
+        if survey.is_unread(noted.as_ref()) {
+            server.check_start(reading).await?;
+        }
+        let start = reading.start.unwrap_or(StreamStart::All);
+        let (source, position) = Self::resume(host, submitter, survey, noted, start).await?;
+        let consumer = server.register(&source.survey, &position).await?;
+        source.report().await?;
+        source.note().await?;
+        registered();
+        Ok((source, server.read(consumer).await?))
+    }
+
+    /// Also returns the position at which the consumer has to be before the next note.
+    async fn resume(
+        host: &'a Host,
+        submitter: String,
+        survey: Box<StreamSurvey>,
+        noted: Option<SourcePosition>,
+        start: StreamStart,
+    ) -> Result<(Self, SourcePosition), ServerError> {
+        let restore = last_restore(host).await?;
+        let position = survey.resume(noted.clone(), start, restore);
+        if noted.as_ref() != Some(&position) {
+            write_position(host, &submitter, &position).await?;
+        }
+        let source = Self {
+            host,
+            submitter,
+            progress: Mutex::new(survey.follow(position.clone())),
+            survey,
+            noted: Mutex::new(position.clone()),
+        };
+        Ok((source, position))
+    }
+
+    /// Notes a delivery. Returns true if the message may have been handled before a restore.
+    pub(super) fn deliver(&self, event: &IncomingEvent) -> bool {
+        let mut progress = self.progress.lock();
+        progress.deliver(event.sequence, event.time_ns, event.delivery)
+    }
+
+    /// Notes that a message has its place in the ledger, or needs none.
+    pub(super) fn settle(&self, event: &IncomingEvent) {
+        self.progress.lock().settle(event.sequence);
+    }
+
+    /// Writes the position into the ledger. This must precede the confirmation of each message.
+    pub(super) async fn note(&self) -> Result<(), ServerError> {
+        let position = self.progress.lock().position();
+        let is_noted = *self.noted.lock() == position;
+        if !is_noted {
+            write_position(self.host, &self.submitter, &position).await?;
+            *self.noted.lock() = position;
+        }
+        Ok(())
+    }
+
+    /// Asks the server for messages that are gone. Unless `is_due`, a position that has only passed other subjects is not written.
+    pub(super) async fn review(&self, is_due: bool) -> Result<(), ServerError> {
+        let look = self.survey.look().await;
+        let is_urgent =
+            look.is_some_and(|look| self.progress.lock().look(look, &self.noted.lock()));
+        if self.report().await? || (is_urgent && self.survey.keeps_messages()) || is_due {
+            self.note().await?;
+        }
+        Ok(())
+    }
+
+    /// Keeps a dead letter with the number of lost messages. Returns false if there are none.
+    async fn report(&self) -> Result<bool, ServerError> {
+        let loss = self.progress.lock().loss();
+        let Some(loss) = loss else { return Ok(false) };
+        let LostMessages {
+            id,
+            stream,
+            count,
+            is_exact,
+        } = &loss;
+        let why = format!(
+            "{}{count} messages have left the stream {stream} without being events of this ledger; let their senders repeat them",
+            if *is_exact { "" } else { "up to " }
+        );
+        let letter = Submission {
+            submitter: self.submitter.clone(),
+            id: id.clone(),
+            topic: "lost".to_owned(),
+            content: EventContent::json(json!({ "stream": stream, "messages": count }).to_string()),
+        };
+        let kept = self.host.keep_message(letter, &why).await;
+        kept.map_err(ServerError::new)?;
+        tracing::error!("{why}; `manes dead` lists this loss");
+        self.progress.lock().report(&loss);
+        Ok(true)
+    }
+}

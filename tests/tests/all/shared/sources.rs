@@ -1,0 +1,122 @@
+//! Goal: each message of a stream becomes one event or a reported loss, whatever happens to the consumer, the stream or the ledger.
+
+use super::server::NatsServer;
+use super::subjects::{create, desk, listed};
+use crate::cli::cmd::until;
+use crate::cli::desk::Desk;
+use crate::users::manes;
+use serde_json::{Value, json};
+
+const SECTION: &str = "[nats.in.jobs]\nstream = 'JOBS'\n";
+
+fn jobs() -> Value {
+    json!({ "name": "JOBS", "subjects": ["a.do"] })
+}
+
+fn store(server: &NatsServer, count: usize) {
+    let mut client = server.client();
+    for _ in 0..count {
+        assert!(client.request("a.do", &json!([]))["seq"].is_u64());
+    }
+}
+
+fn consumer(server: &NatsServer) -> Value {
+    server.client().inquire("$JS.API.CONSUMER.LIST.JOBS")["consumers"][0].take()
+}
+
+#[track_caller]
+fn assert_flows(server: &NatsServer, desk: &Desk, count: usize) {
+    listed(desk, "flows", count);
+    until("the confirmation of all messages", || {
+        let consumer = consumer(server);
+        (consumer["num_pending"] == 0 && consumer["num_ack_pending"] == 0).then_some(())
+    });
+    assert_eq!(listed(desk, "flows", count).len(), count);
+}
+
+#[test]
+fn a_new_source_names_its_start_and_outlives_its_consumer_and_its_stream() {
+    let server = NatsServer::start("");
+    create(&server, &jobs());
+    store(&server, 2);
+    let desk = desk(&server, SECTION);
+    assert!(
+        manes(&desk, "doctor")
+            .ok()
+            .stdout
+            .contains("already has 2 messages")
+    );
+    let up = desk.up();
+    until("the refusal", || {
+        up.errors()
+            .contains("must say where it starts")
+            .then_some(())
+    });
+    up.terminate();
+    let text = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&format!("{text}start = 'new'"));
+    let up = desk.up();
+    store(&server, 1);
+    assert_flows(&server, &desk, 1);
+    up.terminate();
+
+    let name = consumer(&server)["name"].take();
+    let subject = format!("$JS.API.CONSUMER.DELETE.JOBS.{}", name.as_str().unwrap());
+    server.client().inquire(&subject);
+    store(&server, 2);
+    let up = desk.up();
+    assert_flows(&server, &desk, 3);
+    up.terminate();
+
+    server.client().inquire("$JS.API.STREAM.DELETE.JOBS");
+    create(&server, &jobs());
+    store(&server, 2);
+    let _up = desk.up();
+    assert_flows(&server, &desk, 5);
+}
+
+#[test]
+fn a_source_reports_how_many_messages_a_limit_has_removed() {
+    let server = NatsServer::start("");
+    create(
+        &server,
+        &json!({ "name": "JOBS", "subjects": ["a.do"], "max_msgs": 2 }),
+    );
+    let desk = desk(&server, SECTION);
+    desk.up().terminate();
+    store(&server, 5);
+    let _up = desk.up();
+    assert_flows(&server, &desk, 3);
+    let letters = json!(listed(&desk, "dead", 1)).to_string();
+    assert!(
+        letters.contains("3 messages have left the stream JOBS"),
+        "{letters}"
+    );
+}
+
+#[test]
+fn doctor_names_the_consumer_that_keeps_a_source_out_of_a_work_queue() {
+    let server = NatsServer::start("");
+    create(
+        &server,
+        &json!({ "name": "JOBS", "subjects": ["a.do"], "retention": "workqueue" }),
+    );
+    let desk = desk(&server, &format!("{SECTION}start = 'new'"));
+    assert!(
+        manes(&desk, "doctor")
+            .ok()
+            .stdout
+            .contains("lets no reader skip")
+    );
+    let config = json!({ "durable_name": "shop", "ack_policy": "explicit" });
+    server.client().insist(
+        "$JS.API.CONSUMER.CREATE.JOBS.shop",
+        &json!({ "stream_name": "JOBS", "config": config }),
+    );
+    assert!(
+        manes(&desk, "doctor")
+            .ok()
+            .stdout
+            .contains("whose consumer shop")
+    );
+}
