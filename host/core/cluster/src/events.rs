@@ -353,6 +353,13 @@ async fn open_queue(server: &NatsServer, name: &str) -> Result<Stream, ServerErr
 }
 
 impl NatsServer {
+    /// Finds the stream of the incoming messages, and its consumer.
+    pub(crate) async fn survey_incoming(&self) -> Result<Box<StreamSurvey>, ServerError> {
+        let stream = open_queue(self, self.name()).await?;
+        let found = StreamSurvey::of(stream, CONSUMER, "").await;
+        found.map_err(|error| ServerError::new(describe(&*error)))
+    }
+
     /// The number of messages that wait to become events, and what endangers them.
     pub(crate) async fn backlog(&self) -> Result<(u64, Option<String>), ServerError> {
         let stream = self

@@ -6,7 +6,7 @@ use crate::comparison;
 use crate::connect::ConnectError;
 use crate::connection::RemoteListener;
 use crate::error::ClusterError;
-use crate::events::{IncomingEvents, OutgoingEvents};
+use crate::events::{IncomingEvents, OutgoingEvents, StreamSurvey};
 use crate::evidence::{self, CopyView, Loss};
 use crate::follower::{self, Follower};
 use crate::identity::{HostIdentity, Resignation};
@@ -346,6 +346,14 @@ impl SharedLedger {
     /// The server did not answer, or this user may not use the stream of these messages.
     pub async fn incoming_events(&self) -> Result<IncomingEvents, ServerError> {
         IncomingEvents::open(self.server.clone()).await
+    }
+
+    /// Finds the stream of these messages, and its consumer.
+    ///
+    /// # Errors
+    /// Like [`Self::incoming_events`].
+    pub async fn survey_incoming(&self) -> Result<Box<StreamSurvey>, ServerError> {
+        self.server.survey_incoming().await
     }
 
     /// Receives the requests whose answers go below `_INBOX` or one of `reply_prefixes`. Only the leader may call this.

@@ -50,11 +50,12 @@ pub(super) enum Origin<'a> {
 
 /// Submits the messages on `manes.NAME.in` as events.
 pub(super) async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infallible, ServerError> {
+    let source = Box::pin(Source::of_ledger(host, shared)).await?;
     receive_from(
         host,
         shared.incoming_events().await?,
         Origin::Ledger(shared),
-        None,
+        source.as_ref(),
     )
     .await
 }

@@ -1,11 +1,13 @@
 //! Keeps the position of a stream in the ledger's memory, and reports the messages that are gone.
 
-use super::message::submitter;
+use super::message::{PRINCIPAL, submitter};
+use super::partitions;
 use manes_cluster::{
-    IncomingEvent, IncomingEvents, LastRestore, LostMessages, ServerError, SourcePosition,
-    SourceProgress, StreamReading, StreamStart, StreamSurvey, UserServer,
+    IncomingEvent, IncomingEvents, LastRestore, LostMessages, ServerError, SharedLedger,
+    SourcePosition, SourceProgress, StreamReading, StreamStart, StreamSurvey, UserServer,
 };
 use manes_engine::content::event::EventContent;
+use manes_policy::grants::Edition;
 use manes_runtime::host::{Host, Submission};
 use manes_runtime::manifest::{NatsInput, NatsStart};
 use parking_lot::Mutex;
@@ -102,6 +104,26 @@ impl<'a> Source<'a> {
         source.note().await?;
         registered();
         Ok((source, server.read(consumer).await?))
+    }
+
+    /// Continues `manes.NAME.in`. `None` if others confirm messages without a note: a host of the last release, or the mover of a partition.
+    pub(super) async fn of_ledger(
+        host: &'a Host,
+        shared: &SharedLedger,
+    ) -> Result<Option<Self>, ServerError> {
+        if host.manifest().edition != Edition::Current || partitions::own(host).count > 1 {
+            return Ok(None);
+        }
+        let survey = shared.survey_incoming().await?;
+        let mut noted = read_position(host, PRINCIPAL).await?;
+        // A ledger that gets no messages needs no record about them.
+        if noted.is_none() && survey.is_unused() {
+            noted = Some(survey.resume(None, StreamStart::All, last_restore(host).await?));
+        }
+        let (source, position) =
+            Self::resume(host, PRINCIPAL.to_owned(), survey, noted, StreamStart::All).await?;
+        source.survey.rewind(&position).await?;
+        Ok(Some(source))
     }
 
     /// Also returns the position at which the consumer has to be before the next note.

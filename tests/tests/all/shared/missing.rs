@@ -170,7 +170,7 @@ fn a_damaged_message_that_waits_is_reported() {
         client.request("manes.orders.in.a.do", &json!([["emit", "a.out", text]]));
     }
     machines.damage("MANES_orders_in", canary);
-    let _leader = Up::ready(machines.manes(0, "up"));
+    let leader = Up::ready(machines.manes(0, "up"));
     let problem = || {
         machines.manes(0, "hosts").json()[0]["problems"]
             .get(0)
@@ -178,7 +178,10 @@ fn a_damaged_message_that_waits_is_reported() {
     };
     let said = until("the problem", problem).to_string();
     assert!(said.contains("cannot deliver message 2"), "{said}");
-    assert_eq!(machines.flows(0), 4);
+    until("the dead letter", || {
+        leader.errors().contains("lists this loss").then_some(())
+    });
+    assert_eq!(machines.flows(0), 5);
     let purge = "$JS.API.STREAM.PURGE.MANES_orders_in";
     machines
         .server

@@ -3,7 +3,7 @@
 use super::server::NatsServer;
 use super::subjects::{create, desk, listed};
 use crate::cli::cmd::until;
-use crate::cli::desk::Desk;
+use crate::cli::desk::{Desk, Up};
 use crate::users::manes;
 use serde_json::{Value, json};
 
@@ -119,4 +119,30 @@ fn doctor_names_the_consumer_that_keeps_a_source_out_of_a_work_queue() {
             .stdout
             .contains("whose consumer shop")
     );
+}
+
+#[test]
+fn a_shared_ledger_reports_the_messages_that_have_left_its_source() {
+    let server = NatsServer::start("");
+    let (desk, ledger) = (Desk::new(&super::manifest("")), server.ledger("", "orders"));
+    let start = || Up::ready(super::manes(&desk, &ledger).args(["up", "--wait"]));
+    let up = start();
+    drop(server.writer("orders"));
+    let mut client = server.client();
+    client.request("manes.orders.in.a.do", &json!([]));
+    until("the confirmation", || {
+        let info = client.inquire("$JS.API.STREAM.INFO.MANES_orders_in");
+        (info["state"]["messages"] == 0).then_some(())
+    });
+    up.terminate();
+    for _ in 0..2 {
+        client.request("manes.orders.in.a.do", &json!([]));
+    }
+    client.inquire("$JS.API.STREAM.PURGE.MANES_orders_in");
+    let up = start();
+    until("the report", || {
+        up.errors()
+            .contains("2 messages have left the stream")
+            .then_some(())
+    });
 }

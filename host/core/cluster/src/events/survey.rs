@@ -256,6 +256,27 @@ impl StreamSurvey {
         })
     }
 
+    /// True if the stream has never had a message.
+    #[must_use]
+    pub const fn is_unused(&self) -> bool {
+        self.info.state.last_sequence == 0
+    }
+
+    /// Removes the consumer of a work queue if it is ahead of `position`.
+    ///
+    /// # Errors
+    /// The server does not answer, or refuses.
+    pub async fn rewind(&self, position: &SourcePosition) -> Result<(), ServerError> {
+        if position.must_rewind
+            && self.consumer.is_some()
+            && self.retention() == RetentionPolicy::WorkQueue
+        {
+            let deleted = self.stream.delete_consumer(&self.name).await;
+            deleted.map_err(crate::connect::failed)?;
+        }
+        Ok(())
+    }
+
     /// What the stream contains now. `None` if the server does not tell, or if the stream is another one.
     pub async fn look(&self) -> Option<StreamLook> {
         let info = self.stream.get_info().await.ok();
