@@ -2,11 +2,11 @@
 
 use super::incoming::{Origin, receive_from};
 use super::outgoing::{Progress, count_unpublished, publish_section};
+use super::source::{self, Source};
 use super::{LOOK, repeat};
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use super::source::{self, Source};
 use manes_cluster::{
     Credentials, Problem, Publisher, ServerError, SharedAddress, SharedLedger, UserServer,
 };

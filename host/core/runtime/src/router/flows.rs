@@ -27,8 +27,6 @@ struct OpenFlow {
     has_workflow: bool,
     /// True once it has begun a write other than a request to a model.
     has_written: bool,
-    /// True if it has begun after a restore, but may also have run in the records that were lost.
-    may_be_repeated: bool,
     /// True once its response has begun to stream.
     has_streamed: bool,
 }
@@ -43,16 +41,6 @@ impl OpenFlows {
 
     pub(super) fn has_user(&self, flow: &FlowId) -> bool {
         self.open.get(flow).is_some_and(|flow| flow.has_user)
-    }
-
-    pub(super) fn note_repetition(&mut self, flow: &FlowId) {
-        if let Some(open) = self.open.get_mut(flow) {
-            open.may_be_repeated = true;
-        }
-    }
-
-    pub(super) fn may_be_repeated(&self, flow: &FlowId) -> bool {
-        self.open.get(flow).is_some_and(|open| open.may_be_repeated)
     }
 
     pub(super) fn note_workflow(&mut self, flow: &FlowId) {

@@ -108,8 +108,8 @@ pub struct RouterState {
     /// Dead letters that were requeued. The dead letters themselves are only in the ledger, because
     /// there may be very many.
     requeued: HashSet<ActivationId>,
-    /// Flows of messages that were read again after a restore. They stay here, because a flow can continue after its end.
-    reread: HashSet<FlowId>,
+    /// Flows that began after a restore, and may also have run in its lost records. They stay here, because a flow can continue after its end.
+    repeated: HashSet<FlowId>,
     flows: OpenFlows,
     /// The amounts that agents have used. The running attempts change them too.
     pub spending: SharedSpending,
@@ -155,7 +155,7 @@ impl RouterState {
             joining: BinaryHeap::new(),
             asking: BTreeSet::new(),
             requeued: HashSet::new(),
-            reread: HashSet::new(),
+            repeated: HashSet::new(),
             flows: OpenFlows::default(),
             spending: SharedSpending::default(),
             tasks: SharedTasks::default(),
@@ -618,8 +618,7 @@ impl RouterState {
     #[must_use]
     pub fn is_restored(&self, work: &OpenActivation) -> bool {
         self.root_of(&work.flow).unwrap_or(work.index) < self.restored_at
-            || self.flows.may_be_repeated(&work.flow)
-            || self.reread.contains(&work.flow)
+            || self.repeated.contains(&work.flow)
     }
 
     /// True if the event that started an open flow has a user.

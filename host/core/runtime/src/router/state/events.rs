@@ -44,12 +44,10 @@ impl RouterState {
         if envelope.cause.is_none() {
             self.flows
                 .begin(flow, Some(entry.index), envelope.user.is_some());
-            if self.restored_ns > 0 && was_planned_by(entry, self.restored_ns) {
-                self.flows.note_repetition(&flow);
-            }
         }
-        if is_reread(entry) {
-            self.reread.insert(flow);
+        let is_scheduled = envelope.cause.is_none() && self.restored_ns > 0;
+        if is_reread(entry) || (is_scheduled && was_planned_by(entry, self.restored_ns)) {
+            self.repeated.insert(flow);
         }
         let topic = envelope.topic.clone().unwrap_or_default();
         let takers = self.routes.takers(envelope);
