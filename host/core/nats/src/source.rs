@@ -51,12 +51,16 @@ async fn read_position(
     position.transpose().map_err(ServerError::new)
 }
 
-/// Returns when the position and all earlier records are durable.
+/// Returns when the position and all earlier records are durable. It writes nothing while a host of the last release may take over,
+/// whose confirmations would later look like those of lost records.
 async fn write_position(
     host: &Host,
     submitter: &str,
     position: &SourcePosition,
 ) -> Result<(), ServerError> {
+    if host.manifest().edition != Edition::Current {
+        return Ok(());
+    }
     let value = serde_json::to_string(position).map_err(ServerError::new)?;
     let written = host.write_memory(key(submitter), Some(value), None, "host");
     written.await.map_err(ServerError::new)?;
@@ -106,12 +110,12 @@ impl<'a> Source<'a> {
         Ok((source, server.read(consumer).await?))
     }
 
-    /// Continues `manes.NAME.in`. `None` if others confirm messages without a note: a host of the last release, or the mover of a partition.
+    /// Continues `manes.NAME.in`. `None` in a partition, whose mover confirms messages without a note.
     pub(super) async fn of_ledger(
         host: &'a Host,
         shared: &SharedLedger,
     ) -> Result<Option<Self>, ServerError> {
-        if host.manifest().edition != Edition::Current || partitions::own(host).count > 1 {
+        if partitions::own(host).count > 1 {
             return Ok(None);
         }
         let survey = shared.survey_incoming().await?;
