@@ -45,6 +45,9 @@ async fn read_position(
     host: &Host,
     submitter: &str,
 ) -> Result<Option<SourcePosition>, ServerError> {
+    if !host.memory().is_used().await.map_err(ServerError::new)? {
+        return Ok(None);
+    }
     let entries = host.memory().entries().await.map_err(ServerError::new)?;
     let stored = entries.get(&key(submitter)).map_err(ServerError::new)?;
     let position = stored.map(|entry| serde_json::from_str::<SourcePosition>(&entry.value));

@@ -113,6 +113,9 @@ pub(super) fn unpublished(
 
 impl Host {
     async fn output_positions(&self) -> Result<Vec<Position>, HostError> {
+        if !self.memory().is_used().await? {
+            return Ok(Vec::new());
+        }
         let prefix = NatsOutput::position_key("");
         let entries = self.memory().entries().await?;
         let found = entries.scan(&prefix, "", usize::MAX, usize::MAX)?;
