@@ -110,14 +110,15 @@ fn an_overloaded_server_refuses_requests_that_it_has_not_begun() {
     let stream = app.stream(&format!("/v1/http/web/proxy?{peer}"), &[]);
     let (line, key) = ("GET /v1/http/web/hello", [("idempotency-key", "k")]);
     let patient = app.begin(line, &key, "");
-    until_server_has(&desk, 1, 1);
+    let few = Vec::from_iter((0..15).map(|_| app.begin(line, &[], "")));
+    until_server_has(&desk, 1, 16);
     let error = app.send(line, &[], "").json(429).to_string();
     assert!(error.contains("queue_max"), "{error}");
     let at_once = app.send(line, &[], "");
     assert!(at_once.status == 429 && !at_once.headers.contains_key("manes-flow"));
     let joined = app.begin(line, &key, "");
     drop(stream);
-    for client in [patient, joined] {
+    for client in few.into_iter().chain([patient, joined]) {
         assert_eq!(DoorReply::read(client).status, 200);
     }
     assert_eq!(app.send(line, &[], "").status, 200);

@@ -1,6 +1,7 @@
 //! Decides when a server refuses requests instead of queueing them.
 //!
-//! No length of a queue suits both quick and slow servers, so the time of waiting decides.
+//! No length of a queue suits both quick and slow servers, so the time of waiting decides. But a few requests may
+//! always wait, because their server may only be slow, or have just started.
 
 use super::Router;
 use crate::router::agent::AgentQueue;
@@ -9,6 +10,8 @@ use manes_engine::limits::Limits;
 
 /// A server is overloaded while its next event has waited for this time.
 const WAITED_MAX_NS: u64 = 2_000_000_000;
+/// The number of places at the front of a queue in which no request is refused.
+const SPARED: usize = 16;
 
 impl Router {
     /// The queue of a server, unless an operator has chosen to let requests wait, with a pause or with `queue_max`.
@@ -19,7 +22,13 @@ impl Router {
 
     pub(super) fn is_overloaded(&self, name: &str) -> Result<bool, RouterError> {
         let agent = self.impatient_queue(name).filter(|_| self.begun);
-        let Some(next) = agent.and_then(|agent| agent.queue.nearest().next()) else {
+        let agent = agent.filter(|agent| agent.queue.len() >= SPARED as u64);
+        // The events of an earlier host have also waited while no host was running.
+        let next = agent.and_then(|agent| {
+            let mut nearest = agent.queue.nearest();
+            nearest.find(|queued| queued.index >= self.past)
+        });
+        let Some(next) = next else {
             return Ok(false);
         };
         let now = self.context.system.clock.now_ns();
@@ -31,7 +40,11 @@ impl Router {
 
     /// Drops a request that still waits for its server. Returns false if it has begun, or may go on waiting.
     pub(super) fn refuse(&mut self, request: &ServedRequest) -> Result<bool, RouterError> {
-        if !self.begun || self.impatient_queue(&request.agent).is_none() {
+        let is_far_back = self.impatient_queue(&request.agent).is_some_and(|agent| {
+            let mut behind = agent.queue.nearest().skip(SPARED);
+            behind.any(|queued| queued.event == request.event)
+        });
+        if !self.begun || !is_far_back {
             return Ok(false);
         }
         self.drop_queued(
