@@ -494,7 +494,7 @@ impl Router {
     }
 
     fn until_next(&self) -> Duration {
-        let waits = self.offers_until.is_some() || !self.held.is_empty() || !self.unread.is_empty();
+        let waits = self.offers_until.is_some() || !self.held.is_empty();
         if self.is_full || self.lacks_memory || self.streams_end.is_some() || waits {
             return CHECK_INTERVAL;
         }
@@ -503,7 +503,11 @@ impl Router {
             .state
             .next_due()
             .map(|until| Duration::from_nanos(until.saturating_sub(now)));
-        until.unwrap_or(WAIT_MAX).min(WAIT_MAX)
+        let longest = match self.unread.is_empty() {
+            true => WAIT_MAX,
+            false => CHECK_INTERVAL,
+        };
+        until.unwrap_or(longest).min(longest)
     }
 
     fn command(&mut self, command: RouterCommand) -> Result<(), RouterError> {
