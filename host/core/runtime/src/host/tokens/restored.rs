@@ -5,9 +5,9 @@
 
 use super::{TokenTable, key, stored};
 use crate::host::{Host, HostError};
+use crate::manifest::Partition;
 use manes_format::record::RecordKind;
 use manes_ledger::{LedgerError, RecordQuery, Tag};
-use manes_memory::PARTITIONS;
 use manes_system::disk::{RealDisk, ensure_dir, remove_if_exists, replace};
 use std::path::PathBuf;
 
@@ -69,7 +69,8 @@ impl Host {
     /// After a restore, revokes the tokens that may have been revoked in the lost records. This must precede the first request.
     pub(in crate::host) async fn revoke_restored_tokens(&self) -> Result<(), HostError> {
         let restored_at = self.restored_at().await?;
-        if restored_at == 0 {
+        // A partition learns the revocations from the other ones.
+        if restored_at == 0 || self.manifest().partition.is_some_and(Partition::is_divided) {
             return Ok(());
         }
         let Some(restored_ns) = self.fresh_restore_ns(restored_at)? else {
@@ -77,10 +78,6 @@ impl Host {
         };
         let tokens = {
             let entries = self.memory().entries().await?;
-            // A partition learns the revocations from the other ones.
-            if !entries.scan(PARTITIONS, "", 1, usize::MAX)?.is_empty() {
-                return Ok(());
-            }
             stored(&entries)?
         };
         // The list lacks the revocations that other leaders have recorded.
