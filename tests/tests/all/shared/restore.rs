@@ -51,3 +51,22 @@ fn a_backup_and_its_keys_restore_the_ledger_on_a_new_machine() {
     Cmd::manes(&second).args(["copy", &new]).ok();
     assert_eq!(continue_ledger(&second, &new), 2);
 }
+
+#[test]
+fn a_token_that_has_survived_a_restore_survives_the_move_to_a_server() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let desk = Desk::new(&manifest(""));
+    let backup = desk.folder().join("backup");
+    let here = |words: &str| Cmd::manes(&desk).args(words.split(' '));
+    here("token create kept --read").ok();
+    here("backup").arg(&backup).ok();
+    std::fs::remove_dir_all(desk.ledger()).unwrap();
+    copy(&backup, &desk.ledger());
+    here("restore --accept-head").ok();
+    here("token create later --read").ok();
+    here("copy").arg(&ledger).ok();
+    run(&desk, &ledger, &json!([])).ok();
+    let tokens = manes(&desk, &ledger).args(["token", "list"]).ok().stdout;
+    assert!(tokens.contains("kept"), "{tokens}");
+}

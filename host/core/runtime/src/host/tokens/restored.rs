@@ -8,11 +8,14 @@ use crate::host::{Host, HostError};
 use crate::manifest::Partition;
 use manes_format::record::RecordKind;
 use manes_ledger::{LedgerError, RecordQuery, Tag};
+use manes_memory::TOKENS;
 use manes_system::disk::{RealDisk, ensure_dir, remove_if_exists, replace};
 use std::path::PathBuf;
 
 /// The folder of the lists in the host's home.
 const FOLDER: &str = "valid-tokens";
+/// The key below [`TOKENS`] with the position of the last restore after which a list has confirmed tokens. No token has this name.
+const CONFIRMED: &str = ".confirmed";
 /// Number of records that are read at a time.
 const WINDOW: usize = 256;
 
@@ -76,8 +79,13 @@ impl Host {
         let Some(restored_ns) = self.fresh_restore_ns(restored_at)? else {
             return Ok(());
         };
+        let (mark, position) = (format!("{TOKENS}{CONFIRMED}"), restored_at.to_string());
         let tokens = {
             let entries = self.memory().entries().await?;
+            let confirmed = entries.get(&mark)?;
+            if confirmed.is_some_and(|entry| entry.value == position) {
+                return Ok(());
+            }
             stored(&entries)?
         };
         // The list lacks the revocations that other leaders have recorded.
@@ -86,8 +94,13 @@ impl Host {
         let valid = file
             .and_then(|file| std::fs::read_to_string(file).ok())
             .unwrap_or_default();
+        let mut has_confirmed = false;
         for token in tokens {
-            if token.view.created_ns > restored_ns || valid.contains(&token.hash.to_string()) {
+            if token.view.created_ns > restored_ns {
+                continue;
+            }
+            if valid.contains(&token.hash.to_string()) {
+                has_confirmed = true;
                 continue;
             }
             self.write_memory(key(&token.view), None, None, "host")
@@ -96,6 +109,11 @@ impl Host {
             tracing::warn!(
                 "the token {name} is revoked, because this machine cannot confirm that it stayed valid after the backup; `manes token create {name}` replaces it"
             );
+        }
+        // The next host may lack the list, for example after the ledger has moved to a server.
+        if has_confirmed {
+            self.write_memory(mark, Some(position), None, "host")
+                .await?;
         }
         Ok(())
     }
