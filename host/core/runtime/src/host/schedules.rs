@@ -158,6 +158,12 @@ pub async fn run(host: &Host) {
                     schedule.next = schedule.section.next(time);
                     is_late |= schedule.next.is_some_and(|next| next <= now);
                 }
+                // No later try can succeed, so the event would hold back the edit that corrects it.
+                Err(error @ HostError::EventSize { .. }) if schedule.until.is_some() => {
+                    let name = &schedule.submitter;
+                    tracing::warn!(name, "the events before an edit are dropped: {error}");
+                    schedule.next = None;
+                }
                 Err(HostError::Memory(MemoryError::Forgotten)) => schedule.next = None,
                 Err(HostError::Stopped) => return,
                 Err(error) => {
