@@ -36,6 +36,11 @@ fn is_reread(entry: &Entry) -> bool {
 }
 
 impl RouterState {
+    fn may_repeat_lost_work(&self, entry: &Entry) -> bool {
+        let follows_restore = entry.envelope.cause.is_none() && self.restored_ns > 0;
+        is_reread(entry) || (follows_restore && was_planned_by(entry, self.restored_ns))
+    }
+
     pub(super) fn event(&mut self, entry: &Entry) -> Vec<RouterAction> {
         let envelope = &entry.envelope;
         let (Some(flow), Some(key)) = (envelope.flow, envelope.event) else {
@@ -45,8 +50,7 @@ impl RouterState {
             self.flows
                 .begin(flow, Some(entry.index), envelope.user.is_some());
         }
-        let is_scheduled = envelope.cause.is_none() && self.restored_ns > 0;
-        if is_reread(entry) || (is_scheduled && was_planned_by(entry, self.restored_ns)) {
+        if self.may_repeat_lost_work(entry) {
             self.repeated.insert(flow);
         }
         let topic = envelope.topic.clone().unwrap_or_default();
