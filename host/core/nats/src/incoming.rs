@@ -25,6 +25,9 @@ use tokio::time::{MissedTickBehavior, interval};
 const UNCONFIRMED_MAX: usize = 512;
 /// The time after which a message that no stream keeps tries a full queue again.
 const QUEUE_WAIT: Duration = Duration::from_millis(20);
+/// Each note of the position costs a block, so fewer messages than this first wait a moment for further ones.
+const NOTE_AT_ONCE: usize = 64;
+const NOTE_AFTER: Duration = Duration::from_millis(50);
 /// The time between two looks for messages that have left their stream.
 const REVIEW_EVERY: Duration = Duration::from_secs(3);
 /// A position that only passes the messages of other subjects is written after this many looks.
@@ -162,6 +165,10 @@ async fn confirm(
         };
         if batch.is_empty() && !is_review {
             return;
+        }
+        if source.is_some() && !is_review && batch.len() < NOTE_AT_ONCE {
+            tokio::time::sleep(NOTE_AFTER).await;
+            batch.extend(std::iter::from_fn(|| recorded.try_recv().ok()));
         }
         let noted = match source {
             Some(source) if is_review => {

@@ -6,7 +6,7 @@ use crate::host::{ApplyOutcome, Host, HostError};
 use crate::router::RouterCommand;
 use manes_engine::deploy::{AGENT, DeploymentBody, REMOVED};
 use manes_format::ids::Digest;
-use manes_format::record::{Record, RecordKind};
+use manes_format::record::Record;
 use manes_ledger::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
