@@ -162,6 +162,10 @@ fn a_schedule_without_overlap_waits_for_its_open_flow_also_after_a_restart() {
         assert_eq!(planned(&desk).len(), 1);
         up
     };
+    // This creates the ledger. Only `manes up` runs schedules.
+    Cmd::manes(&desk)
+        .args(["run", "hello.asked", r#"{"name":"Bob"}"#])
+        .ok();
     Cmd::manes(&desk).args(["pause", "greeter"]).ok();
     waiting().kill();
     let _up = waiting();

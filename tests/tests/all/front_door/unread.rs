@@ -29,31 +29,35 @@ fn until_server_has(desk: &Desk, running: u64, queued: u64) {
 }
 
 #[test]
-fn a_client_that_leaves_before_the_first_piece_ends_a_read_but_not_a_write() {
+fn a_client_that_leaves_before_the_first_piece_ends_the_stream_but_not_its_write() {
     let (asked, release) = (Counter::default(), Counter::default());
     let (counted, held) = (asked.clone(), release.clone());
     let bank = Mock::new(move |_| {
         counted.add();
         held.reach(1);
-        Reply::json(200, "paid")
+        Reply {
+            hangs: true,
+            ..Reply::break_off("paid")
+        }
     });
-    let address = bank.address.trim_start_matches("http://");
-    let desk = served("site", address, "limits = { deadline_ms = 900000 }");
+    let peer = &bank.address;
+    let desk = served("site", peer, "limits = { deadline_ms = 900000 }");
     let (_up, app) = start(&desk);
-    let clients = ["POST", "GET"]
-        .map(|method| app.begin_stream(&format!("{method} /v1/http/web/proxy?{address}"), &[]));
-    asked.reach(2);
-    drop(clients);
-    until_server_has(&desk, 1, 0);
-    release.add();
-    until_server_has(&desk, 0, 0);
-    assert_eq!(
+    let cancellations = || {
         manes(&desk, "log --kind cancel --json")
             .ok()
             .json_lines()
-            .len(),
-        1
-    );
+            .len()
+    };
+    let client = app.begin_stream(&format!("POST /v1/http/web/proxy?{peer}"), &[]);
+    asked.reach(1);
+    drop(client);
+    // The host gives a response one second to end by itself.
+    sleep(Duration::from_secs(2));
+    assert_eq!(cancellations(), 0);
+    release.add();
+    until_server_has(&desk, 0, 0);
+    assert_eq!(cancellations(), 1);
 }
 
 #[test]

@@ -165,9 +165,17 @@ fn forget_on_three_servers(version: NatsVersion) {
 
     leader.terminate();
     let _leader = Up::ready(command(&first, "up"));
+    let entries = command(&first, "memory").json();
+    let is_of_user = |entry: &&serde_json::Value| entry["key"] != "sources/client/nats";
     assert_eq!(
-        command(&first, "memory").json().as_array().unwrap().len(),
-        2
+        entries
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(is_of_user)
+            .count(),
+        2,
+        "{entries}"
     );
     command(&first, "verify").ok();
     command(&first, "emit a.do []").ok();

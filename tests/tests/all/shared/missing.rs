@@ -293,16 +293,19 @@ fn events_after_a_restore_are_published_and_can_be_erased() {
     Cmd::manes(&new).args(["copy", &ledger]).ok();
 
     let up = Up::ready(manes(&new, &ledger).arg("up"));
-    send("bob", 6);
+    // A further event reports the four messages that the restore has lost.
+    send("bob", 7);
+    let letters = manes(&new, &ledger).arg("dead").json().to_string();
+    assert!(letters.contains("4 messages have left"), "{letters}");
     up.kill();
     let _up = Up::ready(manes(&new, &ledger).arg("up"));
-    send("ada", 7);
+    send("ada", 8);
     manes(&new, &ledger).args(["forget", "ada", "--yes"]).ok();
     let read = |sequence| {
         let subject = "$JS.API.STREAM.MSG.GET.MANES_orders_out";
         server.client().insist(subject, &json!({ "seq": sequence }))["message"].is_object()
     };
-    assert_eq!([1, 2, 6, 7].map(read), [false, true, true, false]);
+    assert_eq!([1, 2, 6, 7, 8].map(read), [false, true, true, true, false]);
 }
 
 fn published(server: &NatsServer, count: u64) {

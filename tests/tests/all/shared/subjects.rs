@@ -155,7 +155,11 @@ fn chosen_headers_pass_and_only_a_section_lets_a_message_name_a_user() {
         letters.contains("lacks the header X-User") && letters.contains("its header X-Tenant"),
         "{letters}"
     );
-    client.publish_with(&[("tracestate", &"x".repeat(70_000))], "shop.a", REPORT);
+    client.publish_with(
+        &[("traceparent", TRACE), ("tracestate", &"x".repeat(70_000))],
+        "shop.a",
+        REPORT,
+    );
     let letters = json!(listed(&desk, "dead", 3)).to_string();
     assert!(letters.contains("accepts only 65535 bytes"), "{letters}");
 }
