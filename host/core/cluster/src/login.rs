@@ -2,12 +2,13 @@
 
 use crate::address::Credentials;
 use async_nats::{Auth, ServerAddr};
+use manes_system::named_file;
 use nkeys::KeyPair;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 /// The servers of a ledger, with everything that a connection to them needs.
 #[derive(Debug, Clone)]
@@ -37,11 +38,11 @@ impl Login {
             Ok(key.public_key())
         };
         if let Some(path) = nkey {
-            let signed = fs::read_to_string(path).and_then(|seed| sign(seed.trim(), &mut auth));
+            let signed = named_file::read_text(path).and_then(|seed| sign(seed.trim(), &mut auth));
             auth.nkey = Some(signed.map_err(|error| (&**path, error))?);
         }
         if let Some(path) = file {
-            let jwt = fs::read_to_string(path).and_then(|text| {
+            let jwt = named_file::read_text(path).and_then(|text| {
                 let [jwt, seed, ..] = framed_lines(&text)[..] else {
                     return Err(io::Error::other(
                         "it does not contain a user's JWT and seed",
@@ -87,8 +88,8 @@ impl Login {
     /// TLS as the client library sets it up from the same variables.
     pub(crate) fn tls(&self) -> io::Result<ClientConfig> {
         let certificates = |path: &Path| {
-            let all = CertificateDer::pem_file_iter(path)
-                .and_then(Iterator::collect::<Result<Vec<_>, _>>);
+            let pem = named_file::read(path)?;
+            let all = CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>();
             all.map_err(io::Error::other)
         };
         let mut roots = RootCertStore::empty();
@@ -103,7 +104,8 @@ impl Login {
         let Some((certificate, key)) = &self.credentials.certificate else {
             return Ok(config.with_no_client_auth());
         };
-        let key = PrivateKeyDer::from_pem_file(key).map_err(io::Error::other)?;
+        let key =
+            PrivateKeyDer::from_pem_slice(&named_file::read(key)?).map_err(io::Error::other)?;
         config
             .with_client_auth_cert(certificates(certificate)?, key)
             .map_err(io::Error::other)

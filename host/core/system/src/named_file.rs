@@ -17,6 +17,15 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     read_opened(File::open(path)?, BYTES_MAX)
 }
 
+/// Like [`read`], for a text.
+///
+/// # Errors
+/// As [`read`], or it is not UTF-8.
+pub fn read_text(path: impl AsRef<Path>) -> io::Result<String> {
+    String::from_utf8(read(path)?)
+        .map_err(|error| io::Error::new(ErrorKind::InvalidData, error.utf8_error()))
+}
+
 /// Like [`read`], for a running host and for files that are read more than once.
 ///
 /// # Errors
