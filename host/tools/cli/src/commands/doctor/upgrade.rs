@@ -62,6 +62,7 @@ fn of_features(manifest: &Manifest) -> Vec<Change> {
         of_services(manifest),
         of_privacy(manifest),
         of_stored_files(manifest),
+        of_edges(manifest),
     ]
     .concat()
     {
@@ -140,6 +141,11 @@ fn of_calls(manifest: &Manifest) -> Vec<Feature<'_>> {
             written_in(&["js", "mjs", "ts"]),
             "after its next build, a time zone or a 64-bit integer that JavaScript would round throws an error",
             "add the offset yourself, and declare such numbers as strings",
+        ),
+        (
+            written_in(&["js", "mjs", "ts", "go", "c", "cpp", "cc", "cxx"]),
+            "a delay is no longer cut to 30 days, and after its next build, one above 49 days is refused",
+            "wait in several steps, and run `manes build`, because the old SDK cuts a long delay itself",
         ),
     ]
 }
@@ -281,6 +287,43 @@ fn of_stored_files(manifest: &Manifest) -> Vec<Feature<'_>> {
             those(&manifest.workspace, |_| true),
             "a new copy now lacks what git ignores, and the logins and commands in .git/config",
             "name an ignored folder in `read`, and replace any token that the template has contained",
+        ),
+    ]
+}
+
+fn of_edges(manifest: &Manifest) -> Vec<Feature<'_>> {
+    vec![
+        (
+            those(&manifest.agent, |agent| agent.serve),
+            "an overloaded server now answers 429, unless its `queue_max` is set",
+            "let clients repeat the request, or write limits = { queue_max = 1000 }",
+        ),
+        (
+            those(&manifest.agent, |agent| agent.serve),
+            "a queued request or a stream now ends with its connection, also at a restart",
+            "send an `Idempotency-Key` if the work must go on",
+        ),
+        (
+            those(&manifest.nats.inputs, |input| {
+                input.stream.is_some() && input.start.is_none()
+            }),
+            "a section of [nats.in] that has no consumer yet now needs `start` if its stream has messages",
+            "write start = \"all\" or start = \"new\", unless the section has run before",
+        ),
+        (
+            those(&manifest.nats.inputs, |input| input.stream.is_some()),
+            "after a restore, this section of [nats.in] now replaces its consumer",
+            "let its NATS user publish on $JS.API.CONSUMER.DELETE.STREAM.*, with the name of its stream",
+        ),
+        (
+            those(&manifest.nats.inputs, |_| true),
+            "for [nats.in], a CloudEvent's data is now JSON only with the type */json or */*+json, and the escapes in its headers must be UTF-8",
+            "correct the senders that do otherwise",
+        ),
+        (
+            those(&manifest.nats.outputs, |output| output.stream.is_some()),
+            "this section of [nats.out] now looks in its stream before it repeats an old event, and an event on a subject that the stream lacks becomes a dead letter",
+            "let its NATS user publish on $JS.API.STREAM.MSG.GET.STREAM, with the name of its stream",
         ),
     ]
 }
