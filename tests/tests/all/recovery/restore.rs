@@ -132,3 +132,19 @@ fn a_restored_source_asks_before_it_writes_for_a_message_again() {
     await_done(3);
     assert_eq!(service.refunds(), 3);
 }
+
+#[test]
+fn a_restore_keeps_a_token_that_no_host_of_this_version_has_used() {
+    let service = Service::new("shop/refund");
+    let (desk, backup) = (&service.desk, service.desk.folder().join("backup"));
+    service.manes("token create kept --read").ok();
+    service.manes("backup").arg(&backup).ok();
+    fs::remove_dir_all(desk.home().join("valid-tokens")).unwrap();
+    desk.up().terminate();
+    fs::remove_dir_all(desk.ledger()).unwrap();
+    copy(&backup, &desk.ledger());
+    service.manes("restore --accept-head").ok();
+    let _up = desk.up();
+    let tokens = service.manes("token list").ok().stdout;
+    assert!(tokens.contains("kept"), "{tokens}");
+}

@@ -235,7 +235,7 @@ impl Host {
         };
         host.start_preparations();
         let started = match host.deploy_all().await {
-            Ok(()) => Box::pin(host.revoke_restored_tokens()).await,
+            Ok(()) => Box::pin(host.check_tokens()).await,
             failed => failed,
         };
         match started {

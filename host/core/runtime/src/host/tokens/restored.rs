@@ -69,22 +69,42 @@ impl Host {
         }
     }
 
-    /// After a restore, revokes the tokens that may have been revoked in the lost records. This must precede the first request.
-    pub(in crate::host) async fn revoke_restored_tokens(&self) -> Result<(), HostError> {
+    /// Checks the tokens after a restore, and otherwise lists them for the next one. This must precede the first request.
+    pub(in crate::host) async fn check_tokens(&self) -> Result<(), HostError> {
+        if !self.revoke_restored_tokens().await?
+            && let Err(error) = self.list_stored_tokens().await
+        {
+            tracing::warn!("cannot list the valid tokens, so a restore may revoke them: {error}");
+        }
+        Ok(())
+    }
+
+    /// Lists the tokens before their first use, because an earlier version or another machine may have created them.
+    async fn list_stored_tokens(&self) -> Result<(), HostError> {
+        // No list counts for a shared ledger, and a takeover should not wait for the memory.
+        let leads = self.ledger().positions(&RecordQuery::Tagged(Tag::Leads))?;
+        if leads.is_empty() && self.own.home.is_some() && self.memory().is_used().await? {
+            self.token_table().await?;
+        }
+        Ok(())
+    }
+
+    /// After a restore, revokes the tokens that may have been revoked in the lost records. Returns false if no check was needed.
+    async fn revoke_restored_tokens(&self) -> Result<bool, HostError> {
         let restored_at = self.restored_at().await?;
         // A partition learns the revocations from the other ones.
         if restored_at == 0 || self.manifest().partition.is_some_and(Partition::is_divided) {
-            return Ok(());
+            return Ok(false);
         }
         let Some(restored_ns) = self.fresh_restore_ns(restored_at)? else {
-            return Ok(());
+            return Ok(false);
         };
         let (mark, position) = (format!("{TOKENS}{CONFIRMED}"), restored_at.to_string());
         let tokens = {
             let entries = self.memory().entries().await?;
             let confirmed = entries.get(&mark)?;
             if confirmed.is_some_and(|entry| entry.value == position) {
-                return Ok(());
+                return Ok(false);
             }
             stored(&entries)?
         };
@@ -115,6 +135,6 @@ impl Host {
             self.write_memory(mark, Some(position), None, "host")
                 .await?;
         }
-        Ok(())
+        Ok(true)
     }
 }
