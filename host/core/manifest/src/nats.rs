@@ -167,6 +167,20 @@ impl PassedHeader {
     }
 }
 
+impl NatsInput {
+    /// The key of the memory with the position of the section `name` in its stream.
+    #[must_use]
+    pub fn position_key(name: &str) -> String {
+        format!("sources/nats/{name}")
+    }
+
+    /// The key of the memory that exists from the removal of the section `name` until it reads a stream again.
+    #[must_use]
+    pub fn removed_key(name: &str) -> String {
+        format!("sources/nats/{name}/removed")
+    }
+}
+
 impl NatsOutput {
     /// The key of the memory with the first record whose event the section `name` has not published.
     #[must_use]

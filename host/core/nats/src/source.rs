@@ -76,6 +76,25 @@ async fn write_position(
     reached.map_err(ServerError::new)
 }
 
+/// A section that is added again is a new one, unless its consumer still exists.
+async fn end_removal(host: &Host, name: &str, has_consumer: bool) -> Result<(), ServerError> {
+    if !host.memory().is_used().await.map_err(ServerError::new)? {
+        return Ok(());
+    }
+    let mark = NatsInput::removed_key(name);
+    let entries = host.memory().entries().await.map_err(ServerError::new)?;
+    let is_removed = entries.get(&mark).map_err(ServerError::new)?.is_some();
+    drop(entries);
+    if is_removed {
+        let position = (!has_consumer).then(|| NatsInput::position_key(name));
+        for key in [position, Some(mark)].into_iter().flatten() {
+            let removed = host.write_memory(key, None, None, "host");
+            removed.await.map_err(ServerError::new)?;
+        }
+    }
+    Ok(())
+}
+
 async fn last_restore(host: &Host) -> Result<LastRestore, ServerError> {
     let record = host.restored_at().await.map_err(ServerError::new)?;
     if record == 0 {
@@ -100,6 +119,7 @@ impl<'a> Source<'a> {
     ) -> Result<(Self, IncomingEvents), ServerError> {
         let submitter = submitter(name);
         let survey = server.survey(reading).await?;
+        end_removal(host, name, !survey.is_unread(None)).await?;
         let noted = read_position(host, &submitter).await?;
         if survey.is_unread(noted.as_ref()) {
             server.check_start(reading).await?;

@@ -146,3 +146,31 @@ fn a_shared_ledger_reports_the_messages_that_have_left_its_source() {
             .then_some(())
     });
 }
+
+fn delete_consumer(server: &NatsServer) {
+    let name = consumer(server)["name"].take();
+    let subject = format!("$JS.API.CONSUMER.DELETE.JOBS.{}", name.as_str().unwrap());
+    server.client().inquire(&subject);
+}
+
+#[test]
+fn a_source_that_was_removed_with_its_consumer_starts_anew() {
+    let server = NatsServer::start("");
+    create(&server, &jobs());
+    let desk = desk(&server, &format!("{SECTION}start = 'new'"));
+    let text = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.up().terminate();
+    for (is_deleted, flows) in [(false, 3), (true, 4)] {
+        desk.write_manifest(&super::manifest(""));
+        desk.up().terminate();
+        if is_deleted {
+            delete_consumer(&server);
+        }
+        store(&server, 2);
+        desk.write_manifest(&text);
+        let up = desk.up();
+        store(&server, 1);
+        assert_flows(&server, &desk, flows);
+        up.terminate();
+    }
+}

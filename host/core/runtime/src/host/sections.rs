@@ -1,5 +1,7 @@
 //! The state of the sections of `[nats]`, for the metrics and for `manes doctor`.
 
+use super::{Host, HostError};
+use crate::manifest::{Manifest, NatsInput};
 use manes_api::SectionView;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -27,5 +29,30 @@ impl SectionStates {
     /// Forgets a section that has ended.
     pub fn remove(&self, name: &str) {
         self.0.lock().remove(name);
+    }
+}
+
+impl Host {
+    /// Marks the positions of the sections `[nats.in.NAME]` that the manifest lacks, so that a deleted consumer does not count as lost.
+    pub(super) async fn mark_removed_inputs(&self, manifest: &Manifest) -> Result<(), HostError> {
+        if self.script.is_some() || !self.memory().is_used().await? {
+            return Ok(());
+        }
+        let prefix = NatsInput::position_key("");
+        let entries = self.memory().entries().await?;
+        let found = entries.scan(&prefix, "", usize::MAX, usize::MAX)?;
+        drop(entries);
+        for entry in &found {
+            let name = entry.key.strip_prefix(&prefix).unwrap_or_default();
+            let key = NatsInput::removed_key(name);
+            if !name.contains('/')
+                && !manifest.nats.inputs.contains_key(name)
+                && found.iter().all(|other| other.key != key)
+            {
+                self.write_memory(key, Some("true".to_owned()), None, "host")
+                    .await?;
+            }
+        }
+        Ok(())
     }
 }

@@ -176,6 +176,7 @@ impl Host {
                 .chain(plan.components.agents.values()),
         )?;
         self.begin_outputs(&plan.manifest).await?;
+        self.mark_removed_inputs(&plan.manifest).await?;
         let grants = plan
             .agents
             .iter()
