@@ -20,6 +20,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
+pub use super::source::with_position;
+
 /// The longest time for which the start of a host waits for the sections.
 pub const SUBSCRIBING_MAX: Duration = Duration::from_secs(5);
 
@@ -89,14 +91,18 @@ fn subjects_of(output: &NatsOutput) -> &str {
 }
 
 /// Tries each section without changing anything. A success comes with a remark for the user, which may be empty.
+/// `continuing` is the result of [`with_position`].
 pub async fn try_all(
     ledger: Option<&SharedAddress>,
     manifest: &Manifest,
+    continuing: &BTreeSet<String>,
 ) -> Vec<(String, Result<&'static str, ServerError>)> {
     let connect = || connect(ledger, Arc::new(manifest.clone()));
     let mut tried = Vec::new();
     for (name, input) in &manifest.nats.inputs {
-        let reached = async { try_input(&connect().await?, manifest, (name, input)).await };
+        let has_position = continuing.contains(name);
+        let reached =
+            async { try_input(&connect().await?, manifest, (name, input), has_position).await };
         tried.push((format!("[nats.in.{name}]"), reached.await));
     }
     for (name, output) in &manifest.nats.outputs {
@@ -123,6 +129,7 @@ async fn try_input(
     server: &UserServer,
     manifest: &Manifest,
     (section, input): (&str, &NatsInput),
+    has_position: bool,
 ) -> Result<&'static str, ServerError> {
     let subject = input.subject.as_ref().map(|subject| subject.as_str());
     let Some(stream) = &input.stream else {
@@ -148,7 +155,7 @@ async fn try_input(
                 .and_then(|rest| rest.split_once('-'));
             rest.is_some_and(|(_, name)| name == section)
         };
-        Box::pin(server.check_reading(reading, is_own)).await?;
+        Box::pin(server.check_reading(reading, is_own, has_position)).await?;
     }
     Ok(match is_queue {
         true => ", and takes its messages out of a work queue, so that no other program gets them",

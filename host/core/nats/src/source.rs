@@ -7,11 +7,15 @@ use manes_cluster::{
     SourcePosition, SourceProgress, StreamReading, StreamStart, StreamSurvey, UserServer,
 };
 use manes_engine::content::event::EventContent;
+use manes_engine::recorded::bodies::MemoryBody;
+use manes_ledger::records::Records;
+use manes_ledger::{LedgerError, RecordQuery};
 use manes_policy::grants::Edition;
 use manes_runtime::host::{Host, Submission};
-use manes_runtime::manifest::{NatsInput, NatsStart};
+use manes_runtime::manifest::{Manifest, NatsInput, NatsStart};
 use parking_lot::Mutex;
 use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A stream that this host reads.
 pub(super) struct Source<'a> {
@@ -39,6 +43,36 @@ pub(super) fn reading<'a>(input: &'a NatsInput, consumer: &'a str) -> Option<Str
 
 fn key(submitter: &str) -> String {
     format!("sources/{submitter}")
+}
+
+/// The `in` sections that would continue at a position in the ledger if their consumer were lost.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn with_position(
+    ledger: &impl Records,
+    manifest: &Manifest,
+) -> Result<BTreeSet<String>, LedgerError> {
+    let (prefix, mut values) = (NatsInput::position_key(""), BTreeMap::new());
+    ledger.each_at(&ledger.positions(&RecordQuery::Memory)?, |entry| {
+        if let Some(body) = entry.body.as_deref().and_then(MemoryBody::decode)
+            && body.key.starts_with(&prefix)
+        {
+            values.insert(body.key, body.value);
+        }
+    })?;
+    let value = |key: &str| values.get(key).cloned().flatten();
+    let mut names = BTreeSet::new();
+    for (name, input) in &manifest.nats.inputs {
+        if value(&NatsInput::removed_key(name)).is_none()
+            && let Some(noted) = value(&NatsInput::position_key(name))
+            && let Ok(noted) = serde_json::from_str::<SourcePosition>(&noted)
+            && input.stream.as_deref() == Some(noted.stream())
+        {
+            names.insert(name.clone());
+        }
+    }
+    Ok(names)
 }
 
 async fn read_position(

@@ -174,3 +174,15 @@ fn a_source_that_was_removed_with_its_consumer_starts_anew() {
         up.terminate();
     }
 }
+
+#[test]
+fn doctor_asks_no_source_for_its_start_whose_position_is_in_the_ledger() {
+    let server = NatsServer::start("");
+    create(&server, &jobs());
+    let desk = desk(&server, SECTION);
+    desk.up().terminate();
+    delete_consumer(&server);
+    store(&server, 2);
+    let said = manes(&desk, "doctor").ok().stdout;
+    assert!(said.contains("[nats.in.jobs] reaches its server"), "{said}");
+}

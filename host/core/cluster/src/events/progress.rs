@@ -32,6 +32,14 @@ pub struct SourcePosition {
     pub(super) lost: u64,
 }
 
+impl SourcePosition {
+    /// The name of the stream.
+    #[must_use]
+    pub fn stream(&self) -> &str {
+        &self.stream
+    }
+}
+
 /// What a stream contains at one moment.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StreamLook {

@@ -209,6 +209,7 @@ impl UserServer {
         &self,
         reading: StreamReading<'_>,
         is_own: impl Fn(&str) -> bool,
+        has_position: bool,
     ) -> Result<(), ServerError> {
         let name = reading.stream;
         let stream = self.stream(name, reading.subject).await?;
@@ -243,7 +244,10 @@ impl UserServer {
                 rival.name
             )));
         }
-        self.check_start(reading).await
+        match has_position {
+            true => Ok(()),
+            false => self.check_start(reading).await,
+        }
     }
 
     /// Receives the unconfirmed messages of a consumer, in the order of its stream.

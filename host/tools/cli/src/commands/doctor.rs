@@ -360,7 +360,15 @@ async fn nats(global: &Global) -> Vec<DoctorCheck> {
     };
     // Another check reports an invalid address.
     let ledger = paths::shared_ledger(global).ok().flatten();
-    let tried = manes_nats::sections::try_all(ledger.as_ref(), &manifest).await;
+    // Another check reports a ledger that cannot be read.
+    let has_stream = (manifest.nats.inputs.values()).any(|input| input.stream.is_some());
+    let continuing = has_stream
+        .then(|| {
+            manes_nats::sections::with_position(&context::reader(global).ok()?, &manifest).ok()
+        })
+        .flatten()
+        .unwrap_or_default();
+    let tried = manes_nats::sections::try_all(ledger.as_ref(), &manifest, &continuing).await;
     tried.into_iter().map(check).collect()
 }
 
