@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use percent_encoding::percent_encode_byte;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::time::Duration;
 
 /// Number of records that are read at a time.
 const WINDOW: usize = 256;
@@ -415,6 +416,7 @@ impl Section<'_> {
                 .map(|(name, value)| (name.to_owned(), value))
                 .collect(),
             data,
+            age: Duration::from_nanos(self.host.now_ns().saturating_sub(event.time_ns)),
         }
     }
 

@@ -181,3 +181,16 @@ fn a_restored_ledger_repeats_no_stored_message() {
     emit(&desk, &[3]);
     assert_eq!(heard.message().payload.len(), 3);
 }
+
+#[test]
+fn an_event_that_is_larger_than_the_whole_stream_blocks_no_other() {
+    let server = NatsServer::start("");
+    let settings = json!({ "name": "DONE", "subjects": ["a.out"], "max_bytes": 10_000 });
+    create(&server, &settings);
+    let desk = desk(&server, SINK);
+    emit(&desk, &[20_000, 1]);
+    let _up = desk.up();
+    until("the small event", || (stored(&server) == 1).then_some(()));
+    let letters = json!(listed(&desk, "dead", 1)).to_string();
+    assert!(letters.contains("accepts only 9960 bytes"), "{letters}");
+}

@@ -6,7 +6,7 @@ use crate::server::ServerError;
 use crate::stored::{self, StoredMessage};
 use async_nats::jetstream::context::PublishAckFuture;
 use async_nats::jetstream::message::PublishMessage;
-use async_nats::jetstream::stream::Config;
+use async_nats::jetstream::stream::{Config, DiscardPolicy, StorageType};
 use manes_policy::topic::Pattern;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -15,6 +15,8 @@ use tokio::time::{Instant, timeout_at};
 const HEAD_BYTES_MAX: usize = 65_535;
 /// The time for all further answers of a batch, after one of its messages has failed.
 const REST_MAX: Duration = Duration::from_secs(5);
+/// An event that is larger than a stream which refuses it waits until this age, because an operator may enlarge the stream.
+const OVERSIZED_WAIT: Duration = Duration::from_secs(60);
 
 /// A message for an event.
 #[derive(Debug)]
@@ -25,6 +27,8 @@ pub struct OutgoingMessage {
     /// Their values must not contain line breaks.
     pub headers: Vec<(String, String)>,
     pub data: Vec<u8>,
+    /// The time since the event was recorded.
+    pub age: Duration,
 }
 
 /// A batch of which not all messages have arrived.
@@ -157,7 +161,7 @@ impl Publisher {
     }
 
     /// The reason why a message with headers and data of these sizes can never be published.
-    fn objection(&self, subject: &str, head: usize, data: usize) -> Option<String> {
+    fn objection(&self, subject: &str, head: usize, data: usize, age: Duration) -> Option<String> {
         let mut bytes_max = self.server.connected.client.max_payload();
         if let Some(settings) = &self.settings {
             if !takes(settings, subject) {
@@ -167,6 +171,7 @@ impl Publisher {
             if let Ok(own @ 1..) = usize::try_from(settings.max_message_size) {
                 bytes_max = bytes_max.min(own);
             }
+            bytes_max = bytes_max.min(room(settings, subject, age).unwrap_or(usize::MAX));
         }
         let exceeded = (head + data > bytes_max).then_some(bytes_max);
         let exceeded = exceeded.or((head > HEAD_BYTES_MAX).then_some(HEAD_BYTES_MAX));
@@ -189,15 +194,19 @@ impl Publisher {
             subject,
             headers,
             data,
+            age,
         } = message;
         let lines = headers
             .iter()
             .map(|(name, value)| format!("{name}: {value}\r\n"));
         let head = format!("NATS/1.0\r\n{}\r\n", String::from_iter(lines));
-        if self.objection(&subject, head.len(), data.len()).is_some() {
+        if self
+            .objection(&subject, head.len(), data.len(), age)
+            .is_some()
+        {
             // An operator may have changed the stream meanwhile.
             self.read_settings().await?;
-            if let Some(why) = self.objection(&subject, head.len(), data.len()) {
+            if let Some(why) = self.objection(&subject, head.len(), data.len(), age) {
                 return Ok(Some(why));
             }
         }
@@ -274,6 +283,22 @@ async fn confirmed(
     records
 }
 
+/// The largest message that fits into the empty stream. `None` without a limit, or while an event of this age waits for a higher one.
+fn room(settings: &Config, subject: &str, age: Duration) -> Option<usize> {
+    if matches!(settings.discard, DiscardPolicy::New) && age < OVERSIZED_WAIT {
+        return None;
+    }
+    let whole = usize::try_from(settings.max_bytes)
+        .ok()
+        .filter(|bytes| *bytes > 0)?;
+    // The server counts the subject and its own frame too, and the sum must stay below the limit.
+    let frame = match settings.storage {
+        StorageType::File => 34,
+        StorageType::Memory => 16,
+    };
+    Some(whole.saturating_sub(subject.len() + frame + 1))
+}
+
 /// False if the stream listens on none of these subjects.
 fn takes(settings: &Config, subjects: &str) -> bool {
     let Ok(wanted) = subjects.parse::<Pattern>() else {
@@ -286,4 +311,21 @@ fn takes(settings: &Config, subjects: &str) -> bool {
 /// The reason for a message above a limit.
 pub(super) fn too_large(bytes_max: usize) -> String {
     format!("NATS accepts only {bytes_max} bytes there")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_event_waits_only_a_while_for_a_larger_stream() {
+        let settings = |max_bytes| Config {
+            max_bytes,
+            discard: DiscardPolicy::New,
+            ..Config::default()
+        };
+        assert_eq!(room(&settings(10_000), "a.out", Duration::ZERO), None);
+        assert_eq!(room(&settings(10_000), "a.out", OVERSIZED_WAIT), Some(9960));
+        assert_eq!(room(&settings(-1), "a.out", OVERSIZED_WAIT), None);
+    }
 }
