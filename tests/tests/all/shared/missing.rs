@@ -284,6 +284,12 @@ fn events_after_a_restore_are_published_and_can_be_erased() {
     send("ada", 1);
     manes(&old, &ledger).arg("backup").arg(new.ledger()).ok();
     (2..6).for_each(|count| send("eve", count));
+    until("all confirmations", || {
+        let info = server
+            .client()
+            .inquire("$JS.API.STREAM.INFO.MANES_orders_in");
+        (info["state"]["messages"] == 0).then_some(())
+    });
     up.terminate();
     copy(&old.home().join("keys"), &new.home().join("keys"));
     drop(old);
