@@ -36,9 +36,12 @@ fn is_reread(entry: &Entry) -> bool {
 }
 
 impl RouterState {
-    fn may_repeat_lost_work(&self, entry: &Entry) -> bool {
+    /// Notes an event that the lost records of a restore may have handled too.
+    fn note_repetition(&mut self, flow: FlowId, entry: &Entry) {
         let follows_restore = entry.envelope.cause.is_none() && self.restored_ns > 0;
-        is_reread(entry) || (follows_restore && was_planned_by(entry, self.restored_ns))
+        if is_reread(entry) || (follows_restore && was_planned_by(entry, self.restored_ns)) {
+            self.repeated.insert(flow);
+        }
     }
 
     pub(super) fn event(&mut self, entry: &Entry) -> Vec<RouterAction> {
@@ -50,9 +53,7 @@ impl RouterState {
             self.flows
                 .begin(flow, Some(entry.index), envelope.user.is_some());
         }
-        if self.may_repeat_lost_work(entry) {
-            self.repeated.insert(flow);
-        }
+        self.note_repetition(flow, entry);
         let topic = envelope.topic.clone().unwrap_or_default();
         let takers = self.routes.takers(envelope);
         let task = envelope.task;
