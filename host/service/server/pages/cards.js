@@ -125,7 +125,7 @@ export class Cards extends Page {
   bar(own) {
     // The cards move at the click, and not when a later answer of the host arrives.
     const remove = () => {
-      for (const { key, outcome } of [...this.cards.values()]) {
+      for (const { key, outcome } of this.cards.values()) {
         if (!outcome) continue;
         this.cards.delete(key);
         this.removed.add(key);
