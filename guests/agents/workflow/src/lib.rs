@@ -5,7 +5,8 @@
 use manes_sdk::prelude::*;
 use manes_sdk::{Payload, peers, tasks, tools};
 use manes_workflow::{
-    ANSWER_LOST, CHANGED, CONFIRMED, Change, Outcome, Peer, Performer, RETURNED, STEP_NOTE, StepNote, TaskEvent, Team, Workflow, run,
+    ANSWER_LOST, CHANGED, CONFIRMED, Change, Outcome, Peer, Performer, RETURNED, STEP_NOTE,
+    StepNote, TaskEvent, Team, Workflow, run,
 };
 use serde_json::{Value, json};
 use std::cell::OnceCell;
@@ -77,10 +78,15 @@ impl Host {
             (_, Err(why)) => return Outcome::Failed(why),
             (_, Ok(event)) => event,
         };
-        let changes = [(CHANGES, false), (RETURNED_CHANGES, true)].into_iter().find_map(|(name, is_returned)| {
-            let values = serde_json::from_str(event.extension(name)?).ok()?;
-            Some(Change { values, is_returned })
-        });
+        let changes = [(CHANGES, false), (RETURNED_CHANGES, true)]
+            .into_iter()
+            .find_map(|(name, is_returned)| {
+                let values = serde_json::from_str(event.extension(name)?).ok()?;
+                Some(Change {
+                    values,
+                    is_returned,
+                })
+            });
         self.changes
             .extend(changes.map(|changes| (task.to_owned(), changes)));
         let data = match self.data(event) {
@@ -114,8 +120,13 @@ impl Host {
             }
             Err(error) => {
                 if let tools::Error::Denied(why) = &error {
-                    let values = why.strip_prefix(RETURNED).and_then(|json| serde_json::from_str(json).ok());
-                    self.changed_input = values.map(|values| Change { values, is_returned: true });
+                    let values = why
+                        .strip_prefix(RETURNED)
+                        .and_then(|json| serde_json::from_str(json).ok());
+                    self.changed_input = values.map(|values| Change {
+                        values,
+                        is_returned: true,
+                    });
                 }
                 Err(error.explanation())
             }
@@ -129,15 +140,22 @@ impl Host {
         };
         let mut json = serde_json::Deserializer::from_str(rest).into_iter();
         let values = json.next().and_then(Result::ok);
-        self.changed_input = values.map(|values| Change { values, is_returned: false });
+        self.changed_input = values.map(|values| Change {
+            values,
+            is_returned: false,
+        });
         let rest = rest.get(json.byte_offset()..).unwrap_or_default();
         rest.strip_prefix(". ").unwrap_or(rest)
     }
 
     /// The schemas of a tool's arguments, by their names.
     fn arguments(&self, tool: &str) -> Option<&serde_json::Map<String, Value>> {
-        let schema = |listed: tools::Tool| Some((listed.name, serde_json::from_str(&listed.parameters).ok()?));
-        let all = self.schemas.get_or_init(|| tools::available().into_iter().filter_map(schema).collect());
+        let schema = |listed: tools::Tool| {
+            Some((listed.name, serde_json::from_str(&listed.parameters).ok()?))
+        };
+        let all = self
+            .schemas
+            .get_or_init(|| tools::available().into_iter().filter_map(schema).collect());
         all.get(tool)?.get("properties")?.as_object()
     }
 
@@ -183,7 +201,12 @@ fn reason(error: tasks::Error) -> String {
 
 impl Performer for Host {
     fn start(&mut self, events: &[TaskEvent<'_>]) -> Result<Vec<String>, String> {
-        let draft = |TaskEvent { topic, to, data, is_checked }: &TaskEvent<'_>| {
+        let draft = |TaskEvent {
+                         topic,
+                         to,
+                         data,
+                         is_checked,
+                     }: &TaskEvent<'_>| {
             let mut draft = match data {
                 Value::String(text) => Draft::text(*topic, text),
                 other => Draft::new(*topic, "application/json", Payload::Text(other.to_string())),
@@ -248,7 +271,10 @@ impl Performer for Host {
         self.changed_input = None;
         let answer = self.output(tool, &arguments).map(|output| {
             let text = self.without_change(&output.text);
-            let data = output.data.as_deref().and_then(|data| serde_json::from_str(data).ok());
+            let data = output
+                .data
+                .as_deref()
+                .and_then(|data| serde_json::from_str(data).ok());
             data.unwrap_or_else(|| match serde_json::from_str(text) {
                 Ok(value @ (Value::Object(_) | Value::Array(_))) => value,
                 _ => json!(text),
@@ -258,9 +284,17 @@ impl Performer for Host {
             return answer;
         }
         let single = |mut arguments: Value| arguments.get_mut("input").map(Value::take);
-        self.changed_input = self.changed_input.take().and_then(|Change { values, is_returned }| {
-            Some(Change { values: single(values)?, is_returned })
-        });
+        self.changed_input = self.changed_input.take().and_then(
+            |Change {
+                 values,
+                 is_returned,
+             }| {
+                Some(Change {
+                    values: single(values)?,
+                    is_returned,
+                })
+            },
+        );
         // People return the arguments.
         answer.map(|answer| match Team::default().asks(tool) {
             true => single(answer.clone()).unwrap_or(answer),
@@ -363,7 +397,10 @@ impl Agent for WorkflowAgent {
             answer => Draft::json(topic, &answer)?,
         };
         Ok(vec![match host.own_changes.filter(|_| is_inner) {
-            Some(Change { values, is_returned: true }) => done.extension(RETURNED_CHANGES, values.to_string()),
+            Some(Change {
+                values,
+                is_returned: true,
+            }) => done.extension(RETURNED_CHANGES, values.to_string()),
             Some(Change { values, .. }) => done.extension(CHANGES, values.to_string()),
             None => done,
         }])
