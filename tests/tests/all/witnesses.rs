@@ -418,22 +418,16 @@ fn a_rollback_and_a_fork_are_reported_until_the_witness_is_replaced() {
 
 #[test]
 fn wrong_answers_do_not_end_witnessing() {
-    let shop = Shop::new(1);
-    let up = shop.desk.up_with(&["--metrics", "127.0.0.1:0"]);
-    let wrong = shop.desk.folder().join("wrong");
     for (answers, is_reported) in [("1", false), ("2", true)] {
-        until_seen(&up);
+        let shop = Shop::new(1);
+        let wrong = shop.desk.folder().join("wrong");
         fs::write(&wrong, answers).unwrap();
-        until("the wrong answers", || {
-            let is_over = fs::read_to_string(&wrong).unwrap() == "0";
-            is_over.then_some(()).or_else(|| {
-                shop.greet("Ada");
-                None
-            })
-        });
-        until_seen(&up);
+        let up = shop.desk.up_with(&["--metrics", "127.0.0.1:0"]);
+        until("the first cosignature", || metric(&up, "age_seconds"));
+        assert_eq!(fs::read_to_string(&wrong).unwrap(), "0");
         assert_eq!(metric(&up, "conflict"), Some(0.0));
-        assert_eq!(up.errors().contains("possible fork"), is_reported);
+        let errors = up.terminate().stderr;
+        assert_eq!(errors.contains("possible fork"), is_reported, "{errors}");
     }
 }
 
