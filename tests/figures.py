@@ -25,6 +25,7 @@ BENCHMARKS = {
         PATH="$PWD/target/node/bin:$PATH" bwrap --unshare-net --dev-bind / / \\
             python3 tests/core/bench.py --programs "$PROGRAMS"
     """,
+    "scale": 'python3 tests/core/bench_scale.py "$MANES"',
     "http": 'python3 tests/http/bench_streams.py "$MANES" guests/target/wasm32-wasip2/release/{site,racer}.wasm',
     "subjects": 'python3 tests/cluster/bench_subjects.py "$MANES"',
     "hostile": '"$PROGRAMS/hostile"',

@@ -1,4 +1,4 @@
-"""The servers that `bench.py` compares, and the client that loads them. All of them listen only on loopback."""
+"""The servers that the benchmarks measure, and the client that loads them. All of them listen only on loopback."""
 
 import json
 import os
