@@ -12,6 +12,7 @@ mod builtin_capability;
 mod call_path;
 mod capabilities;
 mod cli;
+mod compaction;
 mod comparisons;
 #[path = "../../../host/core/ledger/src/conformance.rs"]
 mod conformance;

@@ -228,7 +228,7 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
                     and `finding` then has the reason. With partitions, the answer describes the first one with a finding, or else partition 0, \
                     and `partitions` contains all reports. The request fails if one does not answer."),
         post("/v1/compact", Socket, ledger::compact)
-            .about("Erases the content of old flows in one segment. `manes compact` repeats this request until `next` is null."),
+            .about("Erases the content of old flows in some segments. `manes compact` repeats this request until `next` is null."),
         get("/v1/keys", Socket, keys::list).about("The keys that may sign the ledger."),
         post("/v1/keys/rotate", Socket, keys::rotate).about("Signs with a new key from now on, and returns this key. \
                     It revokes the old key, unless the request has `keep_old`."),

@@ -14,11 +14,17 @@ use crate::activation::forked;
 use crate::query::flows_with_letters;
 use crate::router::RouterSnapshot;
 use manes_format::ids::FlowId;
+use manes_format::record::RecordKind;
 use manes_ledger::{EraseRequest, ErasedBodies, Ledger, LedgerError, RecordQuery, RecordRanges};
 use manes_memory::{MemoryError, current_records, forget_flows};
 use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
+
+/// A step ends at this multiple of its first segment. Finding what stays can take a reading of the whole ledger, so the steps must be few.
+const STEP_GROWTH: u32 = 4;
+/// Number of records that are read at a time.
+const WINDOW: usize = 256;
 
 /// Options of a compaction.
 #[derive(Debug, Clone)]
@@ -33,7 +39,7 @@ pub struct Compaction {
     pub from: Option<CompactionPosition>,
 }
 
-/// Erases the bodies of old flows in the next segment that contains some.
+/// Erases the bodies of old flows in the next segments that contain some.
 ///
 /// # Errors
 /// Same errors as [`Ledger::erase`], or the file of the memory cannot be changed. Bodies that earlier steps erased stay erased. Another call
@@ -52,6 +58,7 @@ pub async fn compact(
             until: ledger.first_since(compaction.before_ns)?,
         },
     };
+    let mut seen = *ledger.ordered().borrow();
     let mut current = current_records(ledger)?;
     // An event that leaves this list has been published, or has become a dead letter, so the letters are read afterwards.
     let waiting = unpublished(ledger, &current, until)?;
@@ -62,6 +69,7 @@ pub async fn compact(
             || ledger.positions(&RecordQuery::Flow(flow))?.last() >= Some(&until))
     };
     current.extend(manes_files::history::needed(ledger, stays)?);
+    let mut step = CompactionStep::default();
     for segment in first.. {
         let Some(flows) = ledger.old_flows(segment, until)? else {
             break;
@@ -84,18 +92,37 @@ pub async fn compact(
         if let Some(file) = derived.and_then(|derived| derived.foreign_file(manes_memory::FILE)) {
             forget_flows(&file, &flows)?;
         }
-        if bodies > 0 {
-            return Ok(CompactionStep {
-                bodies,
-                bytes,
-                next: Some(CompactionPosition {
-                    segment: segment + 1,
-                    until,
-                }),
+        if bodies == 0 {
+            continue;
+        }
+        step.bodies += bodies;
+        step.bytes += bytes;
+        // A new fork needs content that this step takes for erasable.
+        if segment >= first.saturating_mul(STEP_GROWTH) || has_new_fork(&**ledger, &mut seen)? {
+            step.next = Some(CompactionPosition {
+                segment: segment + 1,
+                until,
             });
+            break;
         }
     }
-    Ok(CompactionStep::default())
+    Ok(step)
+}
+
+/// True if a fork has a record at the position `seen` or later. Otherwise `seen` moves behind the records that were read.
+fn has_new_fork(ledger: &dyn Ledger, seen: &mut u64) -> Result<bool, LedgerError> {
+    let end = *ledger.ordered().borrow();
+    while *seen < end {
+        let entries = ledger.read(*seen, WINDOW)?;
+        if entries
+            .iter()
+            .any(|entry| entry.envelope.kind() == RecordKind::Fork)
+        {
+            return Ok(true);
+        }
+        *seen = entries.last().map_or(end, |last| last.index + 1);
+    }
+    Ok(false)
 }
 
 /// Flows that keep their bodies, no matter how old they are.
