@@ -804,6 +804,11 @@ impl Spending {
         }
     }
 
+    /// Frees the room of the flows that have ended.
+    pub fn shrink(&mut self) {
+        self.flows.shrink_to_fit();
+    }
+
     /// The open activations of a flow.
     fn of_flow(
         &self,

@@ -332,6 +332,7 @@ impl AgentQueue {
             threads
                 .turns
                 .retain(|id| is_ready(id, works) && seen.insert(*id));
+            threads.turns.shrink_to_fit();
         }
     }
 }

@@ -137,6 +137,11 @@ impl OpenFlows {
         self.work(flow) > 0
     }
 
+    /// Frees the room of the flows that were removed.
+    pub(super) fn shrink(&mut self) {
+        self.open.shrink_to_fit();
+    }
+
     /// Removes the flows that have ended since the last call, and returns them.
     pub(super) fn take_ended(&mut self) -> Vec<FlowId> {
         let mut ended = std::mem::take(&mut self.emptied);

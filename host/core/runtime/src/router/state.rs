@@ -584,6 +584,11 @@ impl RouterState {
         self.agents
             .values_mut()
             .for_each(|agent| agent.prune(works));
+        // Without a snapshot, these have held all flows of the ledger.
+        self.due.shrink_to_fit();
+        self.joining.shrink_to_fit();
+        self.flows.shrink();
+        self.spending.with(|spending| spending.shrink());
     }
 
     /// Removes the flows that have ended since the last call, and returns them.
