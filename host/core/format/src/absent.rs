@@ -106,6 +106,8 @@ impl AbsentBodies {
             .collect();
         self.erased += (candidates.len() - still_missing.len()) as u64;
         self.missing.splice(affected, still_missing);
+        // An erasure comes long after its records, so the list may have held all erased bodies of the ledger.
+        self.missing.shrink_to(2 * self.missing.len());
     }
 }
 
@@ -297,6 +299,15 @@ mod tests {
         );
         absent.mark_erased(10, b"not an erasure");
         assert_eq!(absent.erased, 7);
+    }
+
+    #[test]
+    fn erased_bodies_take_no_memory() {
+        let mut absent = AbsentBodies::default();
+        (0..1000).for_each(|index| absent.add(index, &of(RecordKind::Event)));
+        let records = vec![0..500, 500..1000];
+        absent.mark_erased(1000, &Erasure { records }.encode());
+        assert_eq!((absent.erased, absent.missing.capacity()), (1000, 0));
     }
 
     #[test]
