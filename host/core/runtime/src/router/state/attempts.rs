@@ -231,6 +231,7 @@ impl RouterState {
             self.mark_busy(&work.agent);
         }
         self.end_turn(work, position, has_failed);
+        self.asking.remove(&work.id);
         self.spending
             .with(|spending| spending.end_activation(work.flow, work.id));
         self.sweep |= self.tasks.with(|tasks| tasks.end_owner(&work.id));
