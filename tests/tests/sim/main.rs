@@ -15,6 +15,7 @@ mod forget;
 mod memory;
 mod overlap;
 mod payments;
+mod power_cut;
 mod syncs;
 
 use manes_tests::sim::{CutPoint, SimOutcome, SimPlan, simulate};
