@@ -9,7 +9,7 @@
 //!
 //! Any other message is skipped, but may be [evidence](crate::evidence) that the log has lost the next block.
 //!
-//! A copy is synced only before a checkpoint and before the leader's outside writes, because the log still has its blocks. After a power cut, the copy
+//! A copy is synced only before a checkpoint, a takeover and the leader's outside writes, because the log still has its blocks. After a power cut, the copy
 //! ends before its first damaged block, and the rest is read again.
 
 mod archived;

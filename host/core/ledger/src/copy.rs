@@ -306,6 +306,8 @@ impl LedgerWriter {
         // A copy that still follows may not have seen an erasure yet. This one has all blocks.
         let absent = self.chain.verifier().absent_bodies();
         OpenError::missing_bodies(absent, false).map_or(Ok(()), Err)?;
+        // The last leader may have died before it synced an intent, whose write a worker makes as soon as this host confirms it.
+        self.tail.sync().map_err(|error| self.failed(error))?;
         self.finish_rotation()?;
         let key = self.chain.host();
         let mut records = Vec::new();

@@ -352,3 +352,19 @@ async fn a_leader_syncs_its_copy_only_before_an_outside_write() {
         assert_eq!(disk.done().contains(&sync), syncs, "{function}");
     }
 }
+
+#[tokio::test]
+async fn a_host_syncs_the_blocks_of_the_last_leader_before_it_leads() {
+    let log = Arc::<MemoryLog>::default();
+    let (first, second, disk) = (Place::new(), Place::new(), FaultDisk::new());
+    let old = log.create(&first);
+    let mut copy = log.open(&second, &super::derived::options(&disk)).unwrap();
+    first.enrol(&old, copy.key()).await;
+    drop(old);
+    for block in &log.blocks.lock()[1..] {
+        copy.add(block).unwrap();
+    }
+    disk.arm(|_, _, _| None);
+    let _new = copy.lead(log.host()).unwrap();
+    assert!(disk.done().contains(&(Op::SyncData, second.segment(0))));
+}
