@@ -2,10 +2,13 @@
 //! refuses new events, keeps the current work, and resumes it as soon as there is space.
 
 use anyhow::{Result, ensure};
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
 use manes_engine::content::event::{EventContent, EventData};
 use manes_ledger::{Ledger, LedgerError, RollbackPolicy};
 use manes_runtime::host::{Host, HostError, Submission, SubmissionReceipt};
 use manes_runtime::query;
+use manes_server::{LedgerFolders, authenticated_as, host_api};
 use manes_tests::Seed;
 use manes_tests::sim::{Machine, SimDisk, SimNet, boot, open, system};
 use serde_json::{Value, json};
@@ -142,6 +145,34 @@ fn a_host_stops_on_a_full_disk_and_the_next_one_finishes_the_work() -> Result<()
         }
         let flows = query::flows(&ledger)?;
         ensure!(flows.iter().all(|flow| flow.status == "done"), "{flows:?}");
+        Ok(host.stop().await?)
+    })
+}
+
+#[test]
+fn a_full_disk_answers_507_with_the_cure_and_the_sender_can_retry() -> Result<()> {
+    on_a_machine(async |machine, disk, network| {
+        let (host, _) = start(&machine, &disk, &network).await?;
+        let folders = LedgerFolders {
+            ledger: "/data/ledger".into(),
+            home: "/home".into(),
+        };
+        let api = host_api(host.clone(), folders).layer(authenticated_as("client/tests"));
+        // The event is larger than the space that the ledger has reserved.
+        let script = format!("[{}]", " ".repeat(50_000));
+        let event = Bytes::from(json!({ "topic": "a.do", "data": script }).to_string());
+        for (is_full, status) in [(true, 507), (false, 201)] {
+            disk.fill(is_full);
+            let request = http::Request::post("/v1/events")
+                .header("idempotency-key", "order")
+                .body(event.clone())?;
+            let answer = manes_server::call(&api, request).await;
+            let found = answer.status().as_u16();
+            let body = answer.into_body().collect().await?.to_bytes();
+            let body: Value = serde_json::from_slice(&body)?;
+            let names_cure = body["code"] == "full" && body.to_string().contains("manes compact");
+            ensure!(found == status && names_cure == is_full, "{found} {body}");
+        }
         Ok(host.stop().await?)
     })
 }

@@ -63,6 +63,8 @@ pub enum ErrorCode {
     Busy,
     /// The host is stopping.
     Stopping,
+    /// The host's disk is full. Repeat the request when it has room again.
+    Full,
     /// The stored ledger is damaged.
     Damaged,
     /// The host failed, or the operating system refused an operation.
@@ -71,7 +73,7 @@ pub enum ErrorCode {
 
 impl ErrorCode {
     /// All codes.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Malformed,
         Self::Unauthenticated,
         Self::Forbidden,
@@ -86,6 +88,7 @@ impl ErrorCode {
         Self::Unusable,
         Self::Busy,
         Self::Stopping,
+        Self::Full,
         Self::Damaged,
         Self::Failed,
     ];
@@ -107,6 +110,7 @@ impl ErrorCode {
             Self::Busy => 429,
             Self::Damaged | Self::Failed => 500,
             Self::Stopping => 503,
+            Self::Full => 507,
         }
     }
 }

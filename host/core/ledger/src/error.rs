@@ -27,8 +27,8 @@ pub enum LedgerError {
     /// The disk is full, or too many files are open. Nothing was written and nothing was
     /// acknowledged. The ledger stays readable, and accepts appends again when there is room.
     #[error(
-        "cannot write {}: the disk is full or too many files are open; free some space or close \
-         some files, then retry",
+        "cannot write {}: the disk is full or too many files are open; free some space, for example \
+         with `manes compact --older-than 30d`, or close some files, then retry",
         path.display()
     )]
     NoSpace {

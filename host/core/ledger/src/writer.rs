@@ -447,9 +447,7 @@ impl LedgerWriter {
             self.store.stuck.swap(error.is_some(), Ordering::Relaxed),
         ) {
             (Some(error), false) => {
-                tracing::error!(
-                    "{error}; running work waits for room, new events are refused, and `manes compact` can free some"
-                );
+                tracing::error!("{error}; running work waits for room, and new events are refused");
             }
             (None, true) if self.store.health.check().is_ok() => {
                 tracing::warn!("the disk has room again; the host continues");

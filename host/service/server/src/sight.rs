@@ -124,7 +124,11 @@ impl Sight {
     /// Keeps the host's own troubles from a customer.
     pub(crate) fn error(&self, error: ApiError) -> ApiError {
         match error.code {
-            ErrorCode::Failed | ErrorCode::Damaged | ErrorCode::Unusable | ErrorCode::Stopping
+            ErrorCode::Failed
+            | ErrorCode::Damaged
+            | ErrorCode::Unusable
+            | ErrorCode::Stopping
+            | ErrorCode::Full
                 if self.is_customer() =>
             {
                 tracing::warn!("a chat client has got an error: {}", error.message);

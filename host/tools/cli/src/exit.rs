@@ -122,6 +122,7 @@ pub(crate) const fn of_code(code: ErrorCode) -> CommandExit {
         | ErrorCode::Unusable
         | ErrorCode::Busy
         | ErrorCode::Stopping
+        | ErrorCode::Full
         | ErrorCode::Failed => CommandExit::Failed,
     }
 }

@@ -20,6 +20,7 @@ const fn ledger_code(error: &LedgerError) -> ErrorCode {
         LedgerError::Damaged { .. } => ErrorCode::Damaged,
         LedgerError::Keys { .. } | LedgerError::SharedErasure { .. } => ErrorCode::Refused,
         LedgerError::Closed | LedgerError::SharedLog(_) => ErrorCode::Stopping,
+        LedgerError::NoSpace { .. } => ErrorCode::Full,
         _ => ErrorCode::Failed,
     }
 }
@@ -62,6 +63,7 @@ const fn code(error: &HostError) -> ErrorCode {
         | HostError::Claims { .. } => ErrorCode::Unusable,
         HostError::Busy { .. } => ErrorCode::Busy,
         HostError::Stopped | HostError::Unavailable(_) => ErrorCode::Stopping,
+        HostError::Memory(MemoryError::Ledger(LedgerError::NoSpace { .. })) => ErrorCode::Full,
         HostError::Engine(_)
         | HostError::Contract(_)
         | HostError::Ledger(_)

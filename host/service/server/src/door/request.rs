@@ -285,9 +285,9 @@ fn preflight(request: &HeaderMap) -> Response {
 fn with_headers(mut response: Response) -> Response {
     let of_status = match response.status() {
         StatusCode::UNAUTHORIZED => Some((header::WWW_AUTHENTICATE, "Bearer")),
-        StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
-            Some((header::RETRY_AFTER, "1"))
-        }
+        StatusCode::TOO_MANY_REQUESTS
+        | StatusCode::SERVICE_UNAVAILABLE
+        | StatusCode::INSUFFICIENT_STORAGE => Some((header::RETRY_AFTER, "1")),
         _ => None,
     };
     let always = [
