@@ -363,7 +363,7 @@ impl Ledger for EmbeddedLedger {
     }
 
     fn is_stuck(&self) -> bool {
-        self.store.stuck.load(Ordering::Relaxed)
+        self.store.is_full.load(Ordering::Relaxed) || self.store.awaits_log.load(Ordering::Relaxed)
     }
 
     fn is_current(&self) -> BoxFuture<'_, bool> {

@@ -648,7 +648,7 @@ impl LedgerOpener {
         LedgerWriter {
             clock: self.system.clock,
             waiting: VecDeque::new(),
-            refused_bytes: None,
+            refusals: None,
             room_checked_ns: 0,
             log_checked_ns: 0,
             unconfirmed: Vec::new(),

@@ -40,8 +40,10 @@ pub(super) struct BlockStore {
     pub(super) id: LedgerId,
     pub(super) files: LedgerFiles,
     pub(super) health: Health,
-    /// True while a batch waits for room on the disk, or for the log that several hosts share.
-    pub(super) stuck: AtomicBool,
+    /// True while the disk lacks room.
+    pub(super) is_full: AtomicBool,
+    /// True while the log that several hosts share is not available.
+    pub(super) awaits_log: AtomicBool,
     /// True when the ledger is being closed. The writer then stops waiting for the shared log.
     pub(super) closing: AtomicBool,
     /// The latest records, and the positions of the next ones.
@@ -66,7 +68,8 @@ impl BlockStore {
             id,
             files,
             health: Health::default(),
-            stuck: AtomicBool::new(false),
+            is_full: AtomicBool::new(false),
+            awaits_log: AtomicBool::new(false),
             closing: AtomicBool::new(false),
             places: RecordPositions::new(index.records()),
             artifacts: Mutex::default(),

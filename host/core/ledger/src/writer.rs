@@ -43,6 +43,12 @@ const GROUP_BYTES_MAX: u64 = 8 << 20;
 pub(super) const SNAPSHOT_EVERY_BYTES: u64 = 32 << 20;
 /// How often a full disk is checked while a batch waits for room.
 const ROOM_EVERY: Duration = Duration::from_millis(500);
+/// A disk with this much room is not full, whatever it has refused. The largest event fits into it.
+const ROOM_BYTES_MAX: u64 = 2 << 20;
+/// A disk that takes smaller batches again needs only this much room.
+const ROOM_BYTES_MIN: u64 = 64 << 10;
+/// The time after a refusal in which smaller batches do not count, so that a mix of sizes does not switch the state back and forth.
+const REFUSAL_LASTS: Duration = Duration::from_secs(5);
 /// How often a host that has nothing to write checks whether it still leads a shared ledger.
 const CHECK_LOG_EVERY: Duration = Duration::from_secs(1);
 /// The same while callers wait for that. A check delays the next block, so they must not cause one each.
@@ -105,6 +111,17 @@ struct DiskFull {
     error: LedgerError,
 }
 
+/// What the disk has refused since it last had room.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Refusals {
+    /// The size of the largest batch, up to [`ROOM_BYTES_MAX`].
+    bytes: u64,
+    /// The number of records at the last refusal.
+    records: u64,
+    /// Its time, on the monotonic clock.
+    last_ns: u64,
+}
+
 /// The owner of the chain and of the open segment.
 #[derive(Debug)]
 pub(super) struct LedgerWriter {
@@ -118,8 +135,7 @@ pub(super) struct LedgerWriter {
     pub(super) packs: bool,
     /// Batches that wait for room, in order.
     pub(super) waiting: VecDeque<PendingBatch>,
-    /// The size of the largest batch that was refused, until the disk has room for such a one.
-    pub(super) refused_bytes: Option<u64>,
+    pub(super) refusals: Option<Refusals>,
     /// When the disk was last checked for room, on the monotonic clock.
     pub(super) room_checked_ns: u64,
     /// When the shared log was last checked, on the monotonic clock.
@@ -402,7 +418,8 @@ impl LedgerWriter {
                 group
                     .into_iter()
                     .for_each(|batch| self.queue_or_refuse(batch, &error));
-                full = Some(error);
+                // Only a batch that waits keeps smaller ones from being written.
+                full = (!self.waiting.is_empty()).then_some(error);
             } else {
                 // The group does not fit as a whole. Write as many batches as fit, in order.
                 one_by_one = true;
@@ -417,15 +434,21 @@ impl LedgerWriter {
     }
 
     fn lacks_room(&self) -> bool {
-        !self.waiting.is_empty() || self.refused_bytes.is_some()
+        !self.waiting.is_empty() || self.refusals.is_some()
     }
 
-    /// The error that a refused batch would get again. A host that is not ready gets no further events that could show this.
+    /// The error, if the disk is still full after a refusal. A host that is not ready gets no further events that could show this.
     fn check_room(&mut self) -> Option<LedgerError> {
-        let bytes = self.refused_bytes.take()?;
+        let refusals = self.refusals.take()?;
         self.store.health.check().ok()?;
+        let takes_smaller = self.chain.verifier().records() > refusals.records
+            && self.rest(REFUSAL_LASTS, refusals.last_ns).is_zero();
+        let bytes = match takes_smaller {
+            true => refusals.bytes.min(ROOM_BYTES_MIN),
+            false => refusals.bytes,
+        };
         let error = self.tail.reserve(bytes).err()?;
-        self.refused_bytes = Some(bytes);
+        self.refusals = Some(refusals);
         Some(self.failed(error))
     }
 
@@ -433,8 +456,13 @@ impl LedgerWriter {
         if batch.waits {
             self.waiting.push_back(batch);
         } else {
-            let bytes = frame_bytes_max(&batch.records);
-            self.refused_bytes = self.refused_bytes.max(Some(bytes));
+            let earlier = self.refusals.map_or(0, |refusals| refusals.bytes);
+            let bytes = frame_bytes_max(&batch.records).min(ROOM_BYTES_MAX);
+            self.refusals = Some(Refusals {
+                bytes: bytes.max(earlier),
+                records: self.chain.verifier().records(),
+                last_ns: self.clock.monotonic_ns(),
+            });
             self.finish_without_positions(1);
             batch.answer(Err(error.clone()));
         }
@@ -444,7 +472,7 @@ impl LedgerWriter {
     fn report_full(&self, error: Option<&LedgerError>) {
         match (
             error,
-            self.store.stuck.swap(error.is_some(), Ordering::Relaxed),
+            self.store.is_full.swap(error.is_some(), Ordering::Relaxed),
         ) {
             (Some(error), false) => {
                 tracing::error!("{error}; running work waits for room, and new events are refused");
@@ -636,9 +664,7 @@ impl LedgerWriter {
         self.log_checked_ns = self.clock.monotonic_ns();
         let is_closing = self.store.closing.load(Ordering::Relaxed);
         let mut leads = false;
-        // A lack of room on the disk also makes the ledger stuck.
         if let Some(shared) = &self.log
-            && !self.lacks_room()
             && !is_closing
             && self.store.health.check().is_ok()
         {
@@ -659,7 +685,7 @@ impl LedgerWriter {
     /// Evaluates an answer of the shared log. False if the log is not available. The ledger is stuck
     /// until it is available again.
     fn is_available(&self, answer: Result<(), SharedLogError>) -> Result<bool, LedgerError> {
-        let stuck = &self.store.stuck;
+        let stuck = &self.store.awaits_log;
         match answer {
             Ok(()) => {
                 if stuck.swap(false, Ordering::Relaxed) {

@@ -146,7 +146,7 @@ async fn a_full_disk_refuses_and_goes_on_when_there_is_room() {
     assert_eq!(*place.open().unwrap().durable().borrow(), records);
 }
 
-async fn until_stuck(ledger: &dyn Ledger, is_stuck: bool) {
+pub(super) async fn until_stuck(ledger: &dyn Ledger, is_stuck: bool) {
     while ledger.is_stuck() != is_stuck {
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     }
@@ -161,6 +161,32 @@ async fn a_refusal_makes_a_ledger_stuck_until_there_is_room() {
     assert!(matches!(refused, Err(LedgerError::NoSpace { .. })));
     until_stuck(&ledger, true).await;
     disk.arm(|_, _, _| None);
+    until_stuck(&ledger, false).await;
+}
+
+#[tokio::test]
+async fn a_batch_that_is_larger_than_any_event_does_not_make_a_ledger_stuck() {
+    let (place, mut disk) = (Place::new(), FaultDisk::new());
+    disk.total = Some(3 << 20);
+    let ledger = place.open_with(on(&disk)).unwrap();
+    let large = ledger.append(vec![record(0, &vec![1; 4 << 20])]);
+    let small = ledger.append(records(1..2));
+    assert!(matches!(large.await, Err(LedgerError::NoSpace { .. })));
+    small.await.unwrap();
+    // The writer answers this after it has judged the disk.
+    ledger.checkpoint().await.unwrap();
+    assert!(!ledger.is_stuck());
+}
+
+#[tokio::test]
+async fn a_ledger_is_no_longer_stuck_when_it_takes_smaller_batches() {
+    let (place, mut disk) = (Place::new(), FaultDisk::new());
+    disk.total = Some(400_000);
+    let ledger = place.open_with(on(&disk)).unwrap();
+    let refused = ledger.append(vec![record(0, &vec![1; 500_000])]).await;
+    assert!(matches!(refused, Err(LedgerError::NoSpace { .. })));
+    until_stuck(&ledger, true).await;
+    ledger.append(records(1..2)).await.unwrap();
     until_stuck(&ledger, false).await;
 }
 

@@ -368,3 +368,25 @@ async fn a_host_syncs_the_blocks_of_the_last_leader_before_it_leads() {
     let _new = copy.lead(log.host()).unwrap();
     assert!(disk.done().contains(&(Op::SyncData, second.segment(0))));
 }
+
+#[tokio::test]
+async fn a_leader_stays_stuck_while_its_last_bytes_take_small_batches() {
+    let (place, mut disk) = (Place::new(), FaultDisk::new());
+    disk.total = Some(60_000);
+    let (log, options) = (Arc::<MemoryLog>::default(), super::derived::options(&disk));
+    let ledger = LedgerCopy::create(
+        &place.folder,
+        &place.home,
+        System::real(),
+        &options,
+        log.host(),
+    )
+    .unwrap();
+    let refused = ledger.append(vec![record(0, &vec![1; 100_000])]).await;
+    assert!(matches!(refused, Err(LedgerError::NoSpace { .. })));
+    super::faults::until_stuck(&ledger, true).await;
+    for number in 1..4 {
+        append(&ledger, number).await.unwrap();
+        assert!(ledger.is_stuck());
+    }
+}
