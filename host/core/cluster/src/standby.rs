@@ -293,6 +293,7 @@ impl Follower {
             false => self.synchronize()?,
         }
         self.copy.set_eraser(observer.eraser());
+        self.copy.keep_spare_room();
         watch.has_grown(&self, observer)?;
         let system = self.place.system.clone();
         let (mut vacancy, mut searched) = (Vacancy::new(&system), Vacancy::new(&system));

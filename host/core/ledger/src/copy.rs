@@ -13,6 +13,7 @@ use crate::derived::DerivedFiles;
 use crate::embedded::{self, EmbeddedLedger};
 use crate::error::{LedgerError, OpenError};
 use crate::keystore::KeystoreError;
+use crate::open_segment::Spare;
 use crate::opening;
 use crate::options::LedgerOptions;
 use crate::ranges::RecordRanges;
@@ -41,6 +42,8 @@ pub struct LedgerCopy {
     /// The position from which on the copy may have erasures that it has not applied.
     unapplied: Option<u64>,
     eraser: Option<DatabaseEraser>,
+    /// A copy cannot erase before it has caught up, so until then all blocks may use the spare room.
+    spare: Spare,
 }
 
 /// Removes the content of records from the derived databases, while the copy still has their bodies. If it returns false, the
@@ -66,6 +69,7 @@ impl LedgerCopy {
         Ok(Self {
             unapplied: Some(writer.store.applied_erasures()),
             eraser: None,
+            spare: Spare::Usable,
             writer,
             writes_in_task: options.writes_in_task,
         })
@@ -163,9 +167,24 @@ impl LedgerCopy {
     /// The block breaks a rule of the ledger, or the disk failed. The copy must then be opened again.
     pub fn add(&mut self, block: &[u8]) -> Result<Digest, LedgerError> {
         let first = self.records();
-        let (hash, erases) = self.writer.add_foreign_block(block)?;
+        let (hash, erases) = match self.writer.add_foreign_block(block, Spare::Kept) {
+            Err(LedgerError::NoSpace { .. }) => {
+                self.apply_erasures()?;
+                let spare = match has_erasure(block) {
+                    true => Spare::Usable,
+                    false => self.spare,
+                };
+                self.writer.add_foreign_block(block, spare)?
+            }
+            added => added?,
+        };
         self.unapplied = self.unapplied.or_else(|| erases.then_some(first));
         Ok(hash)
+    }
+
+    /// Says that the copy has caught up. From now on, it leaves the room on the disk that a compaction needs.
+    pub const fn keep_spare_room(&mut self) {
+        self.spare = Spare::Kept;
     }
 
     /// Removes the bodies that the leaders have erased, from this copy and from its derived files.
@@ -253,11 +272,21 @@ fn artifacts_in(block: &Block) -> Vec<Digest> {
         .collect()
 }
 
+fn has_erasure(block: &[u8]) -> bool {
+    Block::decode(block).is_ok_and(|block| {
+        let envelopes = block.envelopes.iter();
+        envelopes
+            .filter_map(|bytes| Envelope::decode(bytes).ok())
+            .any(|envelope| envelope.kind() == RecordKind::Erasure)
+    })
+}
+
 impl LedgerWriter {
     /// Verifies a block that another host has sealed, and writes it. Returns its hash, and whether it has an erasure.
     pub(super) fn add_foreign_block(
         &mut self,
         bytes: &[u8],
+        spare: Spare,
     ) -> Result<(Digest, bool), LedgerError> {
         self.store.health.check()?;
         let refused = |reason: &dyn Display| {
@@ -267,7 +296,7 @@ impl LedgerWriter {
         let block = Block::decode(bytes).map_err(|error| refused(&error))?;
         let frame_bytes = (FRAME_HEAD_BYTES + packed::OVERHEAD_BYTES + bytes.len()) as u64;
         self.tail
-            .reserve(frame_bytes)
+            .reserve_with(frame_bytes, spare)
             .map_err(|error| self.failed(error))?;
         let verified = self
             .chain

@@ -68,7 +68,7 @@ impl SegmentError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Spare {
     Kept,
-    /// For the ledger's own records, which an erasure and the start before it need.
+    /// For the ledger's own records, which an erasure and the start before it need, and for a copy that catches up.
     Usable,
 }
 

@@ -12,7 +12,7 @@ use crate::error::{LedgerError, OpenError};
 use crate::files::LedgerFiles;
 use crate::index::LedgerIndex;
 use crate::keystore::Keystore;
-use crate::open_segment::{OpenSegment, SegmentError};
+use crate::open_segment::{OpenSegment, SegmentError, Spare};
 use crate::options::{LedgerOptions, RollbackPolicy};
 use crate::pace::BlockPace;
 use crate::ranges::RecordRanges;
@@ -309,7 +309,7 @@ impl LedgerOpener {
         let key = self.own_key(&id, &verifier)?;
         let only = self.lock(&id)?;
         let mut writer = self.new_writer(id, key, 0, only)?;
-        writer.add_foreign_block(first_block)?;
+        writer.add_foreign_block(first_block, Spare::Kept)?;
         Ok(writer)
     }
 

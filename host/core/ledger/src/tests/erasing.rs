@@ -19,7 +19,7 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 /// The request to erase every flow of a segment.
-fn whole(ledger: &dyn Ledger, segment: u32) -> EraseRequest {
+pub(super) fn whole(ledger: &dyn Ledger, segment: u32) -> EraseRequest {
     let flows = ledger.old_flows(segment, u64::MAX).unwrap().unwrap();
     let mut records: Vec<_> = flows.into_iter().flat_map(|(_, records)| records).collect();
     records.sort_by_key(|range| range.start);

@@ -390,3 +390,47 @@ async fn a_leader_stays_stuck_while_its_last_bytes_take_small_batches() {
         assert!(ledger.is_stuck());
     }
 }
+
+#[tokio::test]
+async fn a_copy_on_a_full_disk_catches_up_and_is_rescued_by_an_erasure() {
+    let log = Arc::<MemoryLog>::default();
+    let (first, second, mut disk) = (Place::new(), Place::new(), FaultDisk::new());
+    disk.total = Some(400_000);
+    let options = super::derived::options(&disk);
+    let ledger = log.create(&first);
+    super::derived::fill(&ledger, 0..40).await;
+    let grow = || ledger.append(vec![record(0, &[1; 500])]);
+    let mut known = 1;
+    let mut follow = |copy: &mut LedgerCopy| {
+        for block in log.blocks.lock().iter().skip(known) {
+            copy.add(block)?;
+            known += 1;
+        }
+        Ok::<(), LedgerError>(())
+    };
+
+    let mut copy = log.open(&second, &options).unwrap();
+    copy.keep_spare_room();
+    while follow(&mut copy).is_ok() {
+        grow().await.unwrap();
+    }
+    assert!(matches!(
+        follow(&mut copy),
+        Err(LedgerError::NoSpace { .. })
+    ));
+    drop(copy);
+    for _ in 0..4 {
+        grow().await.unwrap();
+    }
+
+    let mut copy = log.open(&second, &options).unwrap();
+    follow(&mut copy).unwrap();
+    copy.keep_spare_room();
+    ledger
+        .erase(super::erasing::whole(&ledger, 0))
+        .await
+        .unwrap();
+    grow().await.unwrap();
+    follow(&mut copy).unwrap();
+    assert_eq!(copy.records(), *ledger.durable().borrow());
+}
