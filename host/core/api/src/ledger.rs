@@ -106,6 +106,9 @@ pub struct CompactionStep {
     pub bodies: u64,
     /// Number of bytes that the ledger became smaller.
     pub bytes: u64,
+    /// Number of flows in the whole ledger that keep their content because they have events that are not published on NATS.
+    #[serde(default)]
+    pub unpublished: u64,
     /// Position at which to continue, or `None` if the compaction is complete.
     pub next: Option<CompactionPosition>,
 }

@@ -31,7 +31,7 @@ pub struct ForgetReply {
     pub dead_letters: u64,
     /// Number of activations that waited for people.
     pub questions: u64,
-    /// Number of events that a section `[nats.out.NAME]` had not published. They are erased too.
+    /// Number of events that a section `[nats.out.NAME]` or a shared ledger had not published. They are erased too.
     #[serde(default)]
     pub unpublished: u64,
     /// Number of entries of the memory, including schedules, scores and tokens.

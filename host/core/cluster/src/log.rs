@@ -242,6 +242,17 @@ impl SharedLog for LeaderLog {
             })
     }
 
+    fn first_unpublished(
+        &self,
+        ledger: &dyn manes_ledger::Ledger,
+        until: u64,
+    ) -> Result<Option<u64>, LedgerError> {
+        let found = self.server.first_unpublished(ledger, until);
+        found.map_err(|error| LedgerError::SharedErasure {
+            why: error.to_string(),
+        })
+    }
+
     fn prepare_cut(
         self: Arc<Self>,
         blocks: StoredBlocks<'_>,

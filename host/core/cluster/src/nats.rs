@@ -68,6 +68,8 @@ pub(crate) struct NatsServer {
     pub(crate) roster: Roster,
     /// The folder of the copy with which this process leads.
     pub(crate) copy: OnceLock<PathBuf>,
+    /// The record up to which this process has published the events. It is 0 unless the process publishes.
+    pub(crate) published_until: AtomicU64,
     /// Known when it leads.
     rivals: OnceLock<Rivals>,
     raw: tokio::sync::Mutex<Option<RawClient>>,
@@ -99,6 +101,7 @@ impl NatsServer {
             unanswered: AtomicU32::new(0),
             leader_reads: AtomicU32::new(0),
             copy: OnceLock::new(),
+            published_until: AtomicU64::new(0),
             rivals: OnceLock::new(),
             raw: tokio::sync::Mutex::default(),
         })

@@ -6,6 +6,8 @@
 use crate::server::{RECORD_HEADER, ServerError};
 use crate::stored::{self, StoredMessage};
 use async_nats::jetstream::Context;
+use manes_format::record::RecordKind;
+use manes_ledger::Ledger;
 use serde_json::json;
 
 /// The header with the sequence number at which the run of a message begins. The first run has none.
@@ -29,6 +31,17 @@ pub(crate) struct PublishedEvent {
 }
 
 impl PublishedEvent {
+    /// False if a restore has lost its record.
+    pub(crate) fn is_in(&self, ledger: &dyn Ledger) -> Result<bool, ServerError> {
+        let own = ledger
+            .read_durable(self.record, 1)
+            .map_err(ServerError::new)?
+            .pop();
+        let own = own.filter(|own| own.envelope.kind() == RecordKind::Event);
+        let key = own.and_then(|own| own.envelope.event);
+        Ok(key.is_some_and(|key| key.to_string() == self.id))
+    }
+
     fn of(stored: &StoredMessage) -> Option<Self> {
         Some(Self {
             sequence: stored.message.sequence,

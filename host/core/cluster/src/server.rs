@@ -216,6 +216,15 @@ pub(crate) trait ErasingServer {
     /// Checks that the server and all running hosts can erase, and creates the archive.
     fn allow_erasure(&self) -> Result<(), ServerError>;
 
+    /// See [`manes_ledger::Ledger::first_unpublished`].
+    fn first_unpublished(
+        &self,
+        _ledger: &dyn manes_ledger::Ledger,
+        _until: u64,
+    ) -> Result<Option<u64>, ServerError> {
+        Ok(None)
+    }
+
     /// Stores one part of a piece durably in the archive.
     fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError>;
 

@@ -424,6 +424,15 @@ pub trait Ledger: RecordSink {
         false
     }
 
+    /// The first record whose event a shared ledger has not published on its server. `None` if the ledger publishes nothing.
+    /// It blocks, and gives a running publisher a moment to reach the record `until`.
+    ///
+    /// # Errors
+    /// The server does not answer, or the ledger is closed.
+    fn first_unpublished(&self, _until: u64) -> Result<Option<u64>, LedgerError> {
+        Ok(None)
+    }
+
     /// Closes the ledger: writes all batches that were submitted before, signs a checkpoint and
     /// frees unused disk space. Later appends and artifacts fail with [`LedgerError::Closed`]. Reads still work.
     ///

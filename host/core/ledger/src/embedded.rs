@@ -498,6 +498,13 @@ impl Ledger for EmbeddedLedger {
         })
     }
 
+    fn first_unpublished(&self, until: u64) -> Result<Option<u64>, LedgerError> {
+        match self.shared_log()? {
+            Some(log) => log.first_unpublished(self, until),
+            None => Ok(None),
+        }
+    }
+
     fn needs_scrub(&self) -> bool {
         self.needs_scrub.load(Ordering::Relaxed)
     }

@@ -4,6 +4,7 @@
 //! the block into its own folder. The other hosts read the log and keep copies, see
 //! [`crate::LedgerCopy`].
 
+use crate::Ledger;
 use crate::error::{LedgerError, SharedLogError};
 use crate::stored_blocks::StoredBlocks;
 use manes_format::block::Block;
@@ -83,6 +84,18 @@ pub trait SharedLog: Send + Sync + Debug + 'static {
     /// # Errors
     /// [`LedgerError::SharedErasure`].
     fn allow_erasure(&self) -> Result<(), LedgerError>;
+
+    /// See [`Ledger::first_unpublished`].
+    ///
+    /// # Errors
+    /// [`LedgerError::SharedErasure`].
+    fn first_unpublished(
+        &self,
+        _ledger: &dyn Ledger,
+        _until: u64,
+    ) -> Result<Option<u64>, LedgerError> {
+        Ok(None)
+    }
 
     /// Does the slow part of removing erased bodies from the log, while the ledger grows. `None` if the log has none.
     ///

@@ -164,7 +164,9 @@ impl Target for AllEvents<'_> {
     }
 
     async fn finish(&mut self, end: u64) -> Result<u64, ServerError> {
-        Ok(self.outgoing.finish_batch().await?.unwrap_or(end))
+        let next = self.outgoing.finish_batch().await?.unwrap_or(end);
+        self.outgoing.note(next);
+        Ok(next)
     }
 }
 

@@ -194,3 +194,35 @@ fn an_event_that_is_larger_than_the_whole_stream_blocks_no_other() {
     let letters = json!(listed(&desk, "dead", 1)).to_string();
     assert!(letters.contains("accepts only 9960 bytes"), "{letters}");
 }
+
+#[test]
+fn compaction_keeps_and_forget_counts_what_a_shared_ledger_has_not_published() {
+    let server = NatsServer::start("");
+    let (desk, ledger) = (Desk::new(&super::manifest("")), server.ledger("", "orders"));
+    let command = |words: &str| super::manes(&desk, &ledger).args(words.split(' '));
+    let compact = || command("compact --older-than 0s --dry-run");
+    let steps = json!([["emit", "a.out", "tea"]]).to_string();
+    let publish = |count: u64| {
+        let up = crate::cli::desk::Up::ready(command("up"));
+        until("all events", || {
+            let mut client = server.client();
+            let info = client.inquire("$JS.API.STREAM.INFO.MANES_orders_out");
+            (info["state"]["last_seq"] == count).then_some(())
+        });
+        up.terminate();
+    };
+    command("run a.do").arg(&steps).ok();
+    assert_ne!(compact().json()["bodies"], 0, "there is no stream yet");
+    publish(2);
+    for user in ["ada", "bob"] {
+        command("run a.do")
+            .args([steps.as_str(), "--user", user])
+            .ok();
+    }
+    let said = compact().ok().stderr;
+    assert!(said.contains("kept 2 flows"), "{said}");
+    assert_eq!(command("compact --older-than 0s").json()["unpublished"], 2);
+    assert_eq!(command("forget ada --yes").json()["unpublished"], 2);
+    publish(4);
+    assert_eq!(compact().json()["unpublished"], Value::Null);
+}

@@ -13,9 +13,9 @@ use crate::sizes;
 use async_nats::jetstream::context::{PublishAckFuture, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::{Config, DiscardPolicy, Republish, Stream};
-use manes_format::record::RecordKind;
 use manes_ledger::Ledger;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Size of the stream with the published events. The oldest ones are deleted first. The ledger keeps
 /// them.
@@ -93,7 +93,14 @@ impl OutgoingEvents {
             batch_max: batch.unwrap_or(1),
             run,
         };
+        // The first record is no event.
+        outgoing.note(next.max(1));
         Ok((outgoing, next))
+    }
+
+    /// Lets compaction erase the events before this record.
+    pub fn note(&self, next: u64) {
+        self.server.published_until.store(next, Ordering::Relaxed);
     }
 
     /// True if the batch must be [finished](Self::finish_batch) before the next event.
@@ -230,15 +237,7 @@ async fn first_unpublished(
     let state = &stream.cached_info().state;
     let (mut found, mut lost) = (published.last(state.first_sequence).await?, 0_u64);
     while let Some(event) = &found {
-        let own = ledger
-            .read_durable(event.record, 1)
-            .map_err(ServerError::new)?
-            .pop();
-        let own = own.filter(|own| own.envelope.kind() == RecordKind::Event);
-        if own
-            .and_then(|own| own.envelope.event)
-            .is_some_and(|key| key.to_string() == event.id)
-        {
+        if event.is_in(ledger)? {
             break;
         }
         lost += 1;

@@ -17,14 +17,19 @@ use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::response::Response;
 use bytes::Bytes;
 use manes_format::ids::Digest;
-use manes_ledger::RecordRanges;
+use manes_ledger::{Ledger, RecordRanges};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 /// Number of messages of filler after which no file of a stream or of its Raft log has an earlier message.
 const FILLER_PARTS: usize = (16 << 20) / PART_BYTES;
+/// How often, and with which pauses, an erasure looks whether the latest events have been published.
+const PUBLISHER_LOOKS: u32 = 150;
+const PUBLISHER_PAUSE: Duration = Duration::from_millis(20);
 
 // The streams of a ledger, by the end of their names.
 pub(super) const LOG: &str = "";
@@ -223,6 +228,37 @@ impl ErasingServer for NatsServer {
         persist(|| self.check_archive())?;
         persist(|| self.archived(&Digest::default(), 0))?;
         persist(|| self.add_filler_subject())
+    }
+
+    fn first_unpublished(
+        &self,
+        ledger: &dyn Ledger,
+        until: u64,
+    ) -> Result<Option<u64>, ServerError> {
+        // The publisher knows more than the stream, which lacks the events that have expired or are dead letters.
+        let reached = || self.published_until.load(Ordering::Relaxed);
+        if reached() > 0 {
+            let until = until.min(*ledger.durable().borrow());
+            for _ in (0..PUBLISHER_LOOKS).take_while(|_| reached() < until) {
+                std::thread::sleep(PUBLISHER_PAUSE);
+            }
+            return Ok(Some(reached()));
+        }
+        let state = persist(|| self.info(OUT, "/state", &json!({})))?;
+        // Nobody can wait for the events before the first `manes up` has created the stream.
+        let Some(first) = state.get("first_seq").and_then(Value::as_u64) else {
+            return Ok(None);
+        };
+        let mut last = self.ask_published(|stream| async move { stream.last(first).await })?;
+        while let Some(event) = last {
+            if event.is_in(ledger)? {
+                return Ok(Some(event.record + 1));
+            }
+            let sequence = event.sequence;
+            last =
+                self.ask_published(|stream| async move { stream.before(sequence, first).await })?;
+        }
+        Ok(Some(0))
     }
 
     fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError> {

@@ -63,13 +63,18 @@ pub async fn compact(
     // An event that leaves this list has been published, or has become a dead letter, so the letters are read afterwards.
     let waiting = unpublished(ledger, &current, until)?;
     let mut kept = kept(ledger)?;
+    let others = kept.len();
     kept.extend(waiting.into_iter().map(|event| event.flow));
+    let unpublished = (kept.len() - others) as u64;
     let stays = |flow| {
         Ok(kept.contains(&flow)
             || ledger.positions(&RecordQuery::Flow(flow))?.last() >= Some(&until))
     };
     current.extend(manes_files::history::needed(ledger, stays)?);
-    let mut step = CompactionStep::default();
+    let mut step = CompactionStep {
+        unpublished,
+        ..CompactionStep::default()
+    };
     for segment in first.. {
         let Some(flows) = ledger.old_flows(segment, until)? else {
             break;

@@ -44,6 +44,20 @@ impl Position {
         values.iter().filter_map(read).collect()
     }
 
+    /// The position of `manes.NAME.out`, if the ledger is shared. It blocks.
+    fn of_ledger(ledger: &dyn Ledger, until: u64) -> Result<Option<Self>, LedgerError> {
+        let found = ledger
+            .first_unpublished(until)?
+            .zip(">".parse::<Pattern>().ok());
+        Ok(found.map(|(next, topics)| Self {
+            name: String::new(),
+            next,
+            topics,
+            settled: BTreeSet::new(),
+            is_removed: false,
+        }))
+    }
+
     /// The topic of an event that the section has not published.
     fn awaits(&self, entry: &Entry) -> Option<Topic> {
         let envelope = &entry.envelope;
@@ -91,7 +105,7 @@ fn behind(
     Ok(found)
 }
 
-/// The events before `until` that a section of the manifest has not published. `current` has the records with current entries of the memory.
+/// The events before `until` that a section or a shared ledger has not published. `current` has the records with current entries of the memory.
 pub(super) fn unpublished(
     ledger: &Arc<dyn Ledger>,
     current: &BTreeSet<u64>,
@@ -108,6 +122,7 @@ pub(super) fn unpublished(
     })?;
     let mut positions = Position::all(&values);
     positions.retain(|position| !position.is_removed);
+    positions.extend(Position::of_ledger(&**ledger, until)?);
     behind(&**ledger, &positions, until)
 }
 
@@ -129,10 +144,13 @@ impl Host {
         self.reading(find).await
     }
 
-    /// The events that a section of the manifest has not published.
+    /// The events that a section or a shared ledger has not published.
     pub(super) async fn unpublished(&self) -> Result<Vec<Unpublished>, HostError> {
         let mut positions = self.output_positions().await?;
         positions.retain(|position| !position.is_removed);
+        let end = *self.ledger().ordered().borrow();
+        let ask = move |ledger: &Arc<dyn Ledger>| Position::of_ledger(&**ledger, end);
+        positions.extend(self.reading(ask).await?);
         match positions.is_empty() {
             true => Ok(Vec::new()),
             false => self.events_behind(positions).await,

@@ -53,6 +53,7 @@ pub(crate) async fn compact(global: &Global, args: &CompactArgs) -> anyhow::Resu
             progress.set_message(format!("  {}", contents(&total)));
             request.from = step.next;
             if step.next.is_none() {
+                total.unpublished += step.unpublished;
                 break;
             }
         }
@@ -67,6 +68,12 @@ pub(crate) async fn compact(global: &Global, args: &CompactArgs) -> anyhow::Resu
         false => absent.clear(),
     }
     print(global, args, &total, &absent);
+    if total.unpublished > 0 {
+        print_note!(
+            "kept {} whose events are not yet published on NATS; run `manes up`, and then repeat this command. If a host is running, `manes doctor` says what stops it",
+            render::count(total.unpublished, "flow")
+        );
+    }
     shared::warn_of_absent(&absent);
     Ok(CommandExit::Done)
 }
@@ -83,12 +90,19 @@ fn contents(total: &CompactionStep) -> String {
 fn print(global: &Global, args: &CompactArgs, total: &CompactionStep, absent: &BTreeSet<String>) {
     let CompactionStep { bodies, bytes, .. } = *total;
     if global.json {
-        let shape =
+        let mut shape =
             serde_json::json!({ "bodies": bodies, "bytes": bytes, "dry_run": args.dry_run });
+        if let Some(fields) = shape.as_object_mut().filter(|_| total.unpublished > 0) {
+            fields.insert("unpublished".to_owned(), total.unpublished.into());
+        }
         print_line!("{}", shared::with_absent(shape, absent));
         return;
     }
     let ago = humantime::format_duration(args.older_than);
+    if bodies == 0 && total.unpublished > 0 {
+        print_line!("nothing to erase yet");
+        return;
+    }
     if bodies == 0 {
         print_line!("nothing to erase: no flow with content ended more than {ago} ago");
         return;

@@ -107,7 +107,7 @@ fn contents(reply: &ForgetReply) -> String {
     ];
     if reply.unpublished > 0 {
         lines.push(format!(
-            "  {} that [nats.out] has not published",
+            "  {} that the host has not published on NATS",
             count(reply.unpublished, "event")
         ));
     }
