@@ -226,3 +226,31 @@ fn compaction_keeps_and_forget_counts_what_a_shared_ledger_has_not_published() {
     publish(4);
     assert_eq!(compact().json()["unpublished"], Value::Null);
 }
+
+#[test]
+fn an_event_above_a_lowered_limit_of_out_is_one_dead_letter() {
+    let server = NatsServer::start("");
+    let (desk, ledger) = (Desk::new(&super::manifest("")), server.ledger("", "orders"));
+    let manes = || super::manes(&desk, &ledger);
+    let _up = crate::cli::desk::Up::ready(manes().arg("up"));
+    let ask = |verb: &str, request: &Value| {
+        let subject = format!("$JS.API.STREAM.{verb}.MANES_orders_out");
+        server.client().insist(&subject, request)
+    };
+    let mut settings = until("the stream", || {
+        Some(ask("INFO", &json!({}))["config"].take()).filter(Value::is_object)
+    });
+    settings["max_msg_size"] = json!(4000);
+    assert_eq!(ask("UPDATE", &settings)["config"]["max_msg_size"], 4000);
+    for size in [5000, 1] {
+        let steps = json!([["emit", "a.out", "x", { "size": size }]]);
+        manes().args(["run", "a.do", &steps.to_string()]).ok();
+    }
+    until("the small event", || {
+        let last = json!({ "last_by_subj": "manes.orders.out.a.out" });
+        ask("MSG.GET", &last)["message"].is_object().then_some(())
+    });
+    let letters = manes().args(["dead", "--json"]).ok().json();
+    assert_eq!(letters.as_array().unwrap().len(), 1);
+    assert!(letters.to_string().contains("accepts only 4000 bytes"));
+}

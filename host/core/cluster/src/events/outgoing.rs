@@ -3,7 +3,7 @@
 //! An operator can turn batches on. Each message then names the sequence number that it must follow. If one is lost or refused, the server refuses the rest of its batch.
 //! So the last message of the stream always tells where to continue. Erasing relies on this order too.
 
-use super::publisher::too_large;
+use super::publisher::{bytes_max, head, too_large};
 use super::{HEADERS_BYTES, failed, settings};
 use crate::nats::NatsServer;
 use crate::published::{Published, RUN_HEADER};
@@ -16,6 +16,7 @@ use async_nats::jetstream::stream::{Config, DiscardPolicy, Republish, Stream};
 use manes_ledger::Ledger;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 /// Size of the stream with the published events. The oldest ones are deleted first. The ledger keeps
 /// them.
@@ -46,6 +47,8 @@ pub struct OutgoingEvents {
     /// The sequence number at which the present run begins, or 0 in the first one.
     run: u64,
     max_payload: usize,
+    /// The settings of the stream, as they were last read.
+    settings: Box<Config>,
 }
 
 impl OutgoingEvents {
@@ -83,6 +86,7 @@ impl OutgoingEvents {
         let (next, run) = first_unpublished(&server.published()?, &stream, ledger).await?;
         let outgoing = Self {
             max_payload: server.max_payload(),
+            settings: Box::new(found.clone()),
             server,
             prefix,
             partition: partition.map(str::to_owned),
@@ -124,22 +128,38 @@ impl OutgoingEvents {
         if event.len() + HEADERS_BYTES > self.max_payload {
             return Ok(Some(too_large(self.max_payload)));
         }
-        self.bytes += event.len();
-        let mut message = PublishMessage::build()
-            .payload(event.into())
-            .message_id(id)
-            .header("Content-Type", "application/cloudevents+json")
-            .header(RECORD_HEADER, record.to_string().as_str());
+        let mut headers = vec![
+            ("Nats-Msg-Id", id.to_owned()),
+            ("Content-Type", "application/cloudevents+json".to_owned()),
+            (RECORD_HEADER, record.to_string()),
+        ];
         if self.batch_max > 1 {
-            message = message.expected_last_sequence(self.last + self.batch.len() as u64);
+            let last = self.last + self.batch.len() as u64;
+            headers.push(("Nats-Expected-Last-Sequence", last.to_string()));
         }
         if self.run > 0 {
-            message = message.header(RUN_HEADER, self.run.to_string().as_str());
+            headers.push((RUN_HEADER, self.run.to_string()));
         }
         if let Some(number) = &self.partition {
-            message = message.header("Manes-Partition", number.as_str());
+            headers.push(("Manes-Partition", number.clone()));
         }
         let subject = format!("{}{topic}", self.prefix);
+        let bytes = head(&headers).len() + event.len();
+        if bytes > bytes_max(&self.settings, &subject, Duration::MAX) {
+            // An operator may have changed the stream meanwhile.
+            let name = self.settings.name.clone();
+            let found = Box::pin(self.server.context().get_stream(name)).await;
+            *self.settings = found.map_err(failed)?.cached_info().config.clone();
+            let limit = bytes_max(&self.settings, &subject, Duration::MAX);
+            if bytes > limit {
+                return Ok(Some(too_large(limit)));
+            }
+        }
+        self.bytes += event.len();
+        let mut message = PublishMessage::build().payload(event.into());
+        for (name, value) in &headers {
+            message = message.header(*name, value.as_str());
+        }
         let sent = self.server.context().send_publish(subject, message).await;
         self.batch.push((record, sent.map_err(failed)?));
         Ok(None)

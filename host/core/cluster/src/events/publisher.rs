@@ -8,6 +8,7 @@ use async_nats::jetstream::context::PublishAckFuture;
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::{Config, DiscardPolicy, StorageType};
 use manes_policy::topic::Pattern;
+use std::fmt::Display;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -162,17 +163,13 @@ impl Publisher {
 
     /// The reason why a message with headers and data of these sizes can never be published.
     fn objection(&self, subject: &str, head: usize, data: usize, age: Duration) -> Option<String> {
-        let mut bytes_max = self.server.connected.client.max_payload();
-        if let Some(settings) = &self.settings {
-            if !takes(settings, subject) {
-                let name = &settings.name;
-                return Some(format!("the stream {name} does not store {subject}"));
-            }
-            if let Ok(own @ 1..) = usize::try_from(settings.max_message_size) {
-                bytes_max = bytes_max.min(own);
-            }
-            bytes_max = bytes_max.min(room(settings, subject, age).unwrap_or(usize::MAX));
+        let settings = self.settings.as_ref();
+        if let Some(settings) = settings.filter(|settings| !takes(settings, subject)) {
+            let name = &settings.name;
+            return Some(format!("the stream {name} does not store {subject}"));
         }
+        let own = settings.map_or(usize::MAX, |settings| bytes_max(settings, subject, age));
+        let bytes_max = own.min(self.server.connected.client.max_payload());
         let exceeded = (head + data > bytes_max).then_some(bytes_max);
         let exceeded = exceeded.or((head > HEAD_BYTES_MAX).then_some(HEAD_BYTES_MAX));
         exceeded.map(too_large)
@@ -196,10 +193,7 @@ impl Publisher {
             data,
             age,
         } = message;
-        let lines = headers
-            .iter()
-            .map(|(name, value)| format!("{name}: {value}\r\n"));
-        let head = format!("NATS/1.0\r\n{}\r\n", String::from_iter(lines));
+        let head = head(&headers);
         if self
             .objection(&subject, head.len(), data.len(), age)
             .is_some()
@@ -281,6 +275,21 @@ async fn confirmed(
         }
     }
     records
+}
+
+/// The size of the largest message, with its headers, that a stream stores for an event of this age.
+pub(super) fn bytes_max(settings: &Config, subject: &str, age: Duration) -> usize {
+    let each = usize::try_from(settings.max_message_size).ok();
+    let each = each.filter(|bytes| *bytes > 0).unwrap_or(usize::MAX);
+    each.min(room(settings, subject, age).unwrap_or(usize::MAX))
+}
+
+/// The headers as the protocol writes them.
+pub(super) fn head(headers: &[(impl Display, String)]) -> String {
+    let lines = headers
+        .iter()
+        .map(|(name, value)| format!("{name}: {value}\r\n"));
+    format!("NATS/1.0\r\n{}\r\n", String::from_iter(lines))
 }
 
 /// The largest message that fits into the empty stream. `None` without a limit, or while an event of this age waits for a higher one.
