@@ -254,3 +254,21 @@ fn an_event_above_a_lowered_limit_of_out_is_one_dead_letter() {
     assert_eq!(letters.as_array().unwrap().len(), 1);
     assert!(letters.to_string().contains("accepts only 4000 bytes"));
 }
+
+#[test]
+fn a_dead_letter_counts_the_events_that_a_changed_or_removed_section_leaves() {
+    let server = NatsServer::start("");
+    let desk = desk(&server, &format!("{SINK}\n{}", SINK.replace(".o]", ".p]")));
+    emit(&desk, &[1, 2]);
+    let _up = desk.up();
+    let (url, changed) = (server.ledger("", ""), SINK.replace("a.out", "a.do"));
+    desk.write_manifest(&super::manifest(&format!(
+        "[nats]\nurl = '{url}'\n{changed}"
+    )));
+    manes(&desk, "apply").ok();
+    let letters = json!(listed(&desk, "dead", 2)).to_string();
+    for change in ["[nats.out.o] has another topic", "[nats.out.p] is removed"] {
+        let why = format!("{change}, so up to 2 of its events");
+        assert!(letters.contains(&why), "{letters}");
+    }
+}

@@ -1,14 +1,15 @@
 //! The positions of the sections `[nats.out.NAME]`, and the events that wait behind them.
 
-use super::{Host, HostError};
+use super::{Host, HostError, Submission};
 use crate::manifest::{Manifest, NatsOutput};
-use manes_engine::content::event::KEPT;
+use manes_engine::content::event::{EventContent, KEPT, NATS_SECTION};
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::FlowId;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records as _;
 use manes_ledger::{Entry, Ledger, LedgerError};
 use manes_policy::topic::{Pattern, Topic};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -170,13 +171,14 @@ impl Host {
             let next = match known {
                 Some(known) if known.topics == output.topic => continue,
                 Some(known) => {
+                    // The removal has reported its events.
+                    let is_reported = known.is_removed;
                     let waiting = self.events_behind(vec![known]).await?;
-                    let is_left = |event: &&Unpublished| !output.topic.matches(&event.topic);
-                    warn_of_left(
-                        name,
-                        "has another topic",
-                        waiting.iter().filter(is_left).count(),
-                    );
+                    let is_left =
+                        |event: &&Unpublished| !is_reported && !output.topic.matches(&event.topic);
+                    let left =
+                        Vec::from_iter(waiting.iter().filter(is_left).map(|event| event.record));
+                    self.report_left(name, "has another topic", &left).await?;
                     waiting.first().map_or(end, |event| event.record)
                 }
                 None => end,
@@ -191,8 +193,9 @@ impl Host {
                 continue;
             }
             if is_removed {
-                let left = self.events_behind(vec![known]).await?.len();
-                warn_of_left(&name, "is removed", left);
+                let waiting = self.events_behind(vec![known]).await?;
+                let left = Vec::from_iter(waiting.iter().map(|event| event.record));
+                self.report_left(&name, "is removed", &left).await?;
             }
             let (key, mark) = (NatsOutput::removed_key(&name), "true".to_owned());
             self.write_memory(key, is_removed.then_some(mark), None, "host")
@@ -200,10 +203,27 @@ impl Host {
         }
         Ok(())
     }
-}
 
-fn warn_of_left(name: &str, change: &str, events: usize) {
-    if events > 0 {
-        tracing::warn!("[nats.out.{name}] {change}, so {events} of its events stay unpublished");
+    /// Keeps a dead letter with the number of these records, whose events the section `name` will not publish.
+    async fn report_left(&self, name: &str, change: &str, left: &[u64]) -> Result<(), HostError> {
+        let (Some(first), Some(last)) = (left.first(), left.last()) else {
+            return Ok(());
+        };
+        // The section may still be sending some of them.
+        let why = format!(
+            "[nats.out.{name}] {change}, so up to {} of its events stay unpublished, from record {first} to {last}",
+            left.len()
+        );
+        let data = json!({ "section": name, "events": left.len(), "first": first, "last": last });
+        let end = *self.ledger().ordered().borrow();
+        let letter = Submission {
+            submitter: format!("{NATS_SECTION}{name}"),
+            id: format!("left-{end}"),
+            topic: "unpublished".to_owned(),
+            content: EventContent::json(data.to_string()),
+        };
+        Box::pin(self.keep_message(letter, &why)).await?;
+        tracing::warn!("{why}; `manes dead` lists this loss");
+        Ok(())
     }
 }
