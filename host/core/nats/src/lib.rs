@@ -11,7 +11,9 @@ mod partitions;
 mod refused;
 pub mod requests;
 pub mod sections;
+mod sink;
 mod source;
+mod stored;
 
 use incoming::receive;
 use manes_cluster::{Problem, ServerError, SharedLedger};

@@ -1,7 +1,7 @@
 //! Connects the sections of `[nats]` to their server. Each has its own connection, so a fault of one stops no other.
 
 use super::incoming::{Origin, receive_from};
-use super::outgoing::{Progress, count_unpublished, publish_section};
+use super::sink::{Progress, count_unpublished, publish_section};
 use super::source::{self, Source};
 use super::{LOOK, repeat};
 use futures_util::StreamExt as _;

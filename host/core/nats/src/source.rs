@@ -129,7 +129,7 @@ async fn end_removal(host: &Host, name: &str, has_consumer: bool) -> Result<(), 
     Ok(())
 }
 
-async fn last_restore(host: &Host) -> Result<LastRestore, ServerError> {
+pub(super) async fn last_restore(host: &Host) -> Result<LastRestore, ServerError> {
     let record = host.restored_at().await.map_err(ServerError::new)?;
     if record == 0 {
         return Ok(LastRestore::default());

@@ -272,3 +272,48 @@ fn a_dead_letter_counts_the_events_that_a_changed_or_removed_section_leaves() {
         assert!(letters.contains(&why), "{letters}");
     }
 }
+
+#[test]
+fn a_result_that_a_restored_ledger_produces_again_is_stored_once() {
+    let server = NatsServer::start("");
+    create(&server, &json!({ "name": "JOBS", "subjects": ["a.do"] }));
+    let settings =
+        json!({ "name": "DONE", "subjects": ["a.out"], "duplicate_window": 100_000_000 });
+    create(&server, &settings);
+    let desk = desk(
+        &server,
+        &format!("{SINK}\n[nats.in.jobs]\nstream = 'JOBS'\nstart = 'all'"),
+    );
+    let order = |text: &str| {
+        let steps = json!([["emit", "a.out", text]]);
+        assert!(server.client().request("a.do", &steps)["seq"].is_u64());
+    };
+    let run_until = |count: u64| {
+        let up = desk.up();
+        until("the results", || (stored(&server) == count).then_some(()));
+        up.terminate();
+    };
+    order("saved");
+    run_until(1);
+    let backup = desk.copy_of_ledger("backup");
+    order("lost");
+    order("lost too");
+    run_until(3);
+    std::fs::remove_dir_all(desk.ledger()).unwrap();
+    copy(&backup, &desk.ledger());
+    manes(&desk, "restore --accept-head").ok();
+    // The stream may forget the ids meanwhile.
+    std::thread::sleep(std::time::Duration::from_millis(300));
+    let _up = desk.up();
+    until("the repeated flows", || {
+        let events = manes(&desk, "log --kind event").ok().stdout;
+        (events.matches("a.out").count() >= 3).then_some(())
+    });
+    order("new");
+    until("the new result", || {
+        let last = json!({ "last_by_subj": "a.out" });
+        let last = server.client().insist("$JS.API.STREAM.MSG.GET.DONE", &last);
+        (last["message"]["data"] == "bmV3").then_some(())
+    });
+    assert_eq!(stored(&server), 4);
+}

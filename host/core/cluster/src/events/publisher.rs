@@ -9,6 +9,7 @@ use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::{Config, DiscardPolicy, StorageType};
 use manes_policy::topic::Pattern;
 use std::fmt::Display;
+use std::ops::Range;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -124,17 +125,18 @@ impl Publisher {
         found.map_err(|error| self.server.explain(&what, &error))
     }
 
-    /// The sequence number from which on the stream has stored its messages at this time or later.
+    /// The sequence numbers of the messages that the stream has stored at this time or later.
     ///
     /// # Errors
     /// The server does not answer.
-    pub async fn first_since(&self, time_ns: u64) -> Result<u64, ServerError> {
+    pub async fn stored_since(&self, time_ns: u64) -> Result<Range<u64>, ServerError> {
         let Some(name) = &self.stream else {
-            return Ok(1);
+            return Ok(Range::default());
         };
         let found = self.server.stream(name, None).await?;
         let state = &found.cached_info().state;
-        let (mut low, mut high) = (state.first_sequence.max(1), state.last_sequence + 1);
+        let end = state.last_sequence + 1;
+        let (mut low, mut high) = (state.first_sequence.max(1), end);
         while low < high {
             let middle = low + (high - low) / 2;
             match self.stored_from(middle).await? {
@@ -142,10 +144,10 @@ impl Publisher {
                 _ => high = middle,
             }
         }
-        Ok(low)
+        Ok(low..end)
     }
 
-    /// The first stored message on the section's subjects from this sequence number on: its number, and the values of two headers.
+    /// The first stored message on the section's subjects from this sequence number on: its number, its time, and the values of two headers.
     ///
     /// # Errors
     /// The server does not answer.
@@ -153,11 +155,12 @@ impl Publisher {
         &self,
         sequence: u64,
         names: [&'static str; 2],
-    ) -> Result<Option<(u64, [String; 2])>, ServerError> {
+    ) -> Result<Option<(u64, u64, [String; 2])>, ServerError> {
         let found = self.stored_from(sequence).await?;
         Ok(found.map(|found| {
             let values = names.map(|name| found.header(name).unwrap_or_default().to_owned());
-            (found.message.sequence, values)
+            let time_ns = u64::try_from(found.time_ns).unwrap_or_default();
+            (found.message.sequence, time_ns, values)
         }))
     }
 

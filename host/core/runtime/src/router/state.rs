@@ -8,6 +8,7 @@ mod letters;
 mod turns;
 
 pub use cancellations::FlowStanding;
+pub use events::is_repetition;
 
 use super::agent::{AgentQueue, Concurrency, NextWork};
 use super::flows::OpenFlows;

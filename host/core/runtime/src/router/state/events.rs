@@ -35,11 +35,17 @@ fn is_reread(entry: &Entry) -> bool {
             .is_some_and(|event| event.content.extensions.contains_key(REREAD))
 }
 
+/// True for an event that the lost records of a restore may have handled too. `restored_ns` is the time of the last restore, or 0.
+#[must_use]
+pub fn is_repetition(entry: &Entry, restored_ns: u64) -> bool {
+    let follows_restore = entry.envelope.cause.is_none() && restored_ns > 0;
+    is_reread(entry) || (follows_restore && was_planned_by(entry, restored_ns))
+}
+
 impl RouterState {
     /// Notes an event that the lost records of a restore may have handled too.
     fn note_repetition(&mut self, flow: FlowId, entry: &Entry) {
-        let follows_restore = entry.envelope.cause.is_none() && self.restored_ns > 0;
-        if is_reread(entry) || (follows_restore && was_planned_by(entry, self.restored_ns)) {
+        if is_repetition(entry, self.restored_ns) {
             self.repeated.insert(flow);
         }
     }
