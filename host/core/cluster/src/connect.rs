@@ -1,6 +1,7 @@
 //! Connects to a NATS server, and opens the stream of a ledger.
 
 use crate::address::{Credentials, SharedAddress};
+use crate::forbidden::ForbiddenSubjects;
 use crate::login::Login;
 use crate::reply_subject::OWN_INBOXES;
 use crate::server::ServerError;
@@ -172,6 +173,8 @@ pub(crate) struct Connected {
     pub(crate) login: Login,
     /// The first request that the server has forbidden.
     pub(crate) violation: Arc<OnceLock<String>>,
+    /// If it is set, it gets the forbidden messages instead.
+    pub(crate) forbidden: Arc<OnceLock<ForbiddenSubjects>>,
     refusal: Arc<Mutex<Option<String>>>,
 }
 
@@ -193,12 +196,17 @@ impl Connected {
             Arc::<Mutex<Option<String>>>::default(),
         );
         let (reported, refused) = (violation.clone(), refusal.clone());
+        let forbidden = Arc::new(OnceLock::<ForbiddenSubjects>::new());
+        let subjects = forbidden.clone();
         let options = options(&login)?.event_callback(move |event| {
             match event {
                 Event::ServerError(async_nats::ServerError::Other(text))
                     if text.to_lowercase().contains("permissions violation") =>
                 {
-                    reported.get_or_init(|| text);
+                    let is_noted = subjects.get().is_some_and(|subjects| subjects.note(&text));
+                    if !is_noted {
+                        reported.get_or_init(|| text);
+                    }
                 }
                 Event::ClientError(error) => *refused.lock() = refusal_in(&error.to_string()),
                 Event::Connected => *refused.lock() = None,
@@ -217,6 +225,7 @@ impl Connected {
             context,
             login,
             violation,
+            forbidden,
             refusal,
         })
     }
@@ -235,6 +244,7 @@ pub(crate) async fn open(
         login,
         violation,
         refusal,
+        ..
     } = Connected::to(address, credentials).await?;
     check_server(&client)?;
     let end = Instant::now() + if creates { START_MAX } else { COMMAND_MAX };

@@ -52,6 +52,7 @@ mod error;
 mod events;
 mod evidence;
 mod follower;
+mod forbidden;
 mod genesis;
 mod handshake;
 mod identity;

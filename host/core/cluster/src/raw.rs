@@ -9,6 +9,7 @@ mod frames;
 
 pub(crate) use frames::RawMessage;
 
+use crate::forbidden::ForbiddenSubjects;
 use crate::login::Login;
 use async_nats::{Client, ServerAddr, ServerInfo};
 use base64::Engine as _;
@@ -50,6 +51,8 @@ struct Subscriptions {
     pings: VecDeque<Option<oneshot::Sender<()>>>,
     /// The last thing that the server has refused.
     refusal: Option<String>,
+    /// If it is set, it gets the forbidden messages instead.
+    forbidden: Option<ForbiddenSubjects>,
     /// The number of messages for which a subscription had no room.
     dropped: u64,
 }
@@ -172,6 +175,11 @@ impl RawClient {
         answered.map_err(|_| crate::connect::NO_ANSWER.to_owned())
     }
 
+    /// From now on, a forbidden message is no error.
+    pub(crate) fn report_to(&self, forbidden: ForbiddenSubjects) {
+        self.subscriptions.lock().forbidden = Some(forbidden);
+    }
+
     /// The error says what the server has refused.
     pub(crate) fn check(&self) -> Result<(), String> {
         self.subscriptions.lock().refusal.take().map_or(Ok(()), Err)
@@ -253,7 +261,11 @@ impl RawClient {
                 // The server closes the connection after any error except a missing permission.
                 Frame::Error(error) => {
                     tracing::debug!(error, "the NATS server has refused something");
-                    self.subscriptions.lock().refusal = Some(error);
+                    let mut subscriptions = self.subscriptions.lock();
+                    let forbidden = subscriptions.forbidden.as_ref();
+                    if !forbidden.is_some_and(|subjects| subjects.note(&error)) {
+                        subscriptions.refusal = Some(error);
+                    }
                 }
                 Frame::Pong => {
                     if let Some(Some(waiting)) = self.subscriptions.lock().pings.pop_front() {

@@ -47,7 +47,7 @@ pub(super) async fn publish(
 }
 
 /// Sends the events from the record `next` on, until the batch is full or no durable one is left. Moves `next` behind them.
-async fn send_batch(
+pub(super) async fn send_batch(
     ledger: &dyn Ledger,
     target: &mut impl Target,
     next: &mut u64,
@@ -102,7 +102,7 @@ pub(super) async fn give_up(
     Ok(())
 }
 
-fn event_at(ledger: &dyn Ledger, record: u64) -> Result<Option<Event>, ServerError> {
+pub(super) fn event_at(ledger: &dyn Ledger, record: u64) -> Result<Option<Event>, ServerError> {
     let entry = ledger.read(record, 1).map_err(ServerError::new)?.pop();
     let unlocked = entry.iter().try_for_each(Entry::check_unlocked);
     unlocked.map_err(ServerError::new)?;

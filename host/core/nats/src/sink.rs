@@ -1,11 +1,11 @@
 //! Publishes the events of a section `[nats.out.NAME]`, and keeps its position in the ledger's memory.
 
 use super::message::{SENDER_HEADER, submitter};
-use super::outgoing::{Target, WINDOW, give_up, publish};
+use super::outgoing::{Target, WINDOW, event_at, give_up, publish, send_batch};
 use super::source::last_restore;
 use super::stored::{FLOW_HEADER, ID_HEADER, Lookup, Stored, message_id};
 use crate::{RETRY, cloud_events};
-use manes_cluster::{LastRestore, OutgoingMessage, Publisher, ServerError};
+use manes_cluster::{FailedBatch, LastRestore, OutgoingMessage, Publisher, ServerError};
 use manes_engine::content::event::{Event, KEPT};
 use manes_format::record::{Envelope, RecordKind};
 use manes_ledger::{Entry, RecordQuery};
@@ -19,6 +19,8 @@ use std::time::Duration;
 
 /// A section notes its position after this many records at the latest, so that the next host need not read them again.
 const UNNOTED_MAX: u64 = 100_000;
+/// The number of forbidden topics that a section remembers while it looks for an allowed one.
+const AVOIDED_MAX: usize = 1024;
 
 /// How far a section has come. This outlasts its connections, because the ledger may be unable to note it.
 #[derive(Default)]
@@ -125,6 +127,7 @@ pub(super) async fn publish_section(
         publisher,
         progress,
         restore: last_restore(host).await?,
+        avoided: BTreeSet::new(),
         noted,
         noted_settled,
     };
@@ -143,6 +146,8 @@ struct Section<'a> {
     publisher: Publisher,
     progress: &'a Mutex<Progress>,
     restore: LastRestore,
+    /// The forbidden topics, while the section looks for an allowed one.
+    avoided: BTreeSet<String>,
     /// The position and the settled records in the ledger's memory.
     noted: u64,
     noted_settled: Option<String>,
@@ -239,6 +244,68 @@ impl Section<'_> {
         }
     }
 
+    /// Keeps the event of this record as a dead letter.
+    async fn give_up(&self, record: u64, event: Event, reason: &str) -> Result<(), ServerError> {
+        let place = format!("[nats.out.{}]", self.name);
+        give_up(self.host, (submitter(self.name), &place), event, reason).await?;
+        self.progress.lock().settled.insert(record);
+        Ok(())
+    }
+
+    /// Sends the events with other topics from the record `next` on, one by one, until the server allows one.
+    async fn find_allowed(&mut self, mut next: u64) -> Result<(), ServerError> {
+        let host = self.host;
+        let ledger = &**host.ledger();
+        let end = *ledger.durable().borrow();
+        while next < end && !self.publisher.may_publish() {
+            let from = next;
+            send_batch(ledger, &mut *self, &mut next).await?;
+            match self.publisher.finish_batch().await {
+                Ok(()) if self.publisher.may_publish() => {
+                    self.progress.lock().settled.insert(next - 1);
+                }
+                Ok(()) if next == from => break,
+                Ok(()) => {}
+                Err(failed) if failed.forbidden.is_empty() => return Err(failed.error),
+                Err(failed) => self.avoid(&failed),
+            }
+        }
+        Ok(())
+    }
+
+    fn avoid(&mut self, failed: &FailedBatch) {
+        let subjects = failed.forbidden.iter().map(|(_, subject)| subject.clone());
+        let room = AVOIDED_MAX.saturating_sub(self.avoided.len());
+        self.avoided.extend(subjects.take(room));
+    }
+
+    /// Gives up the events with forbidden subjects if the server allows another subject. Otherwise the fault lies with the whole
+    /// section, and its events wait. Returns the record from which to continue.
+    async fn pass_forbidden(&mut self, failed: FailedBatch) -> Result<u64, ServerError> {
+        let Some((_, subject)) = failed.forbidden.first() else {
+            return Err(failed.error);
+        };
+        if self.section.subject.is_some() || self.section.topic.as_str() == subject.as_str() {
+            return Err(failed.error);
+        }
+        self.avoid(&failed);
+        let searched = self.find_allowed(failed.record + 1).await;
+        self.avoided.clear();
+        searched?;
+        if !self.publisher.may_publish() {
+            return Err(failed.error);
+        }
+        for (record, subject) in &failed.forbidden {
+            let event = event_at(&**self.host.ledger(), *record)?;
+            if let Some(event) = event {
+                let reason = format!("the server forbids this user to publish on {subject}");
+                self.give_up(*record, event, &reason).await?;
+            }
+        }
+        self.note().await?;
+        Ok(failed.record)
+    }
+
     /// Writes the progress into the ledger.
     async fn note(&mut self) -> Result<(), ServerError> {
         let (next, settled) = {
@@ -269,7 +336,8 @@ impl Section<'_> {
 
 impl Target for Section<'_> {
     fn wants(&self, event: &Envelope) -> bool {
-        is_for(self.section, event)
+        let is_avoided = |topic: &str| self.avoided.contains(topic);
+        is_for(self.section, event) && !event.topic.as_deref().is_some_and(is_avoided)
     }
 
     async fn send(&mut self, record: u64, mut event: Event) -> Result<bool, ServerError> {
@@ -284,14 +352,14 @@ impl Target for Section<'_> {
         self.inherit(&mut event, root.as_ref());
         let message = self.message(record, &event);
         if let Some(reason) = self.publisher.send(message).await? {
-            let place = format!("[nats.out.{}]", self.name);
-            give_up(self.host, (submitter(self.name), &place), event, &reason).await?;
-            self.progress.lock().settled.insert(record);
+            self.give_up(record, event, &reason).await?;
         }
         let mut progress = self.progress.lock();
         progress.is_busy = true;
         // Events leave one by one until the gaps are closed, so the settled ones are never more than a batch.
-        Ok(self.publisher.is_batch_full() || !progress.settled.is_empty())
+        Ok(self.publisher.is_batch_full()
+            || !progress.settled.is_empty()
+            || !self.avoided.is_empty())
     }
 
     async fn finish(&mut self, end: u64) -> Result<u64, ServerError> {
@@ -310,7 +378,7 @@ impl Target for Section<'_> {
             self.note().await?;
         }
         if let Some(failed) = failed {
-            return Err(failed.error);
+            return Box::pin(self.pass_forbidden(failed)).await;
         }
         if is_busy {
             self.progress.lock().is_busy = false;

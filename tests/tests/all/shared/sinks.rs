@@ -317,3 +317,32 @@ fn a_result_that_a_restored_ledger_produces_again_is_stored_once() {
     });
     assert_eq!(stored(&server), 4);
 }
+
+#[test]
+fn a_forbidden_subject_blocks_no_other_but_events_wait_while_all_are_forbidden() {
+    let denying = |subject: &str| {
+        let permissions = format!("permissions: {{ publish: {{ deny: \"{subject}\" }} }}");
+        format!(
+            "no_auth_user: ada\nauthorization {{ users = [{{ user: ada, password: pw, {permissions} }}] }}"
+        )
+    };
+    for stream in ["", "stream = 'DONE'"] {
+        let mut server = NatsServer::start(&denying("a.>"));
+        create(&server, &json!({ "name": "DONE", "subjects": ["a.>"] }));
+        let desk = desk(&server, &format!("[nats.out.o]\ntopic = 'a.>'\n{stream}"));
+        emit(&desk, &[1]);
+        emit(&desk, &[2]);
+        let up = desk.up();
+        until("the refusal", || {
+            up.errors().contains("Violation for Publish").then_some(())
+        });
+        up.terminate();
+        assert!(listed(&desk, "dead", 0).is_empty());
+
+        server.restart_with(&denying("a.do"));
+        let _up = desk.up();
+        until("the results", || (stored(&server) == 2).then_some(()));
+        let letters = json!(listed(&desk, "dead", 2)).to_string();
+        assert!(letters.contains("to publish on a.do"), "{letters}");
+    }
+}

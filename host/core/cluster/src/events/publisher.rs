@@ -2,6 +2,7 @@
 
 use super::UserServer;
 use super::outgoing::{BATCH_BYTES, BATCH_EVENTS};
+use crate::forbidden::ForbiddenSubjects;
 use crate::server::ServerError;
 use crate::stored::{self, StoredMessage};
 use async_nats::jetstream::context::PublishAckFuture;
@@ -40,10 +41,28 @@ pub struct FailedBatch {
     pub record: u64,
     /// The later records whose messages the stream has confirmed.
     pub confirmed: Vec<u64>,
+    /// The records, with their subjects, whose messages this user may not publish. It is empty unless the first one is among them.
+    pub forbidden: Vec<(u64, String)>,
     pub error: ServerError,
 }
 
-/// After an error, create it again.
+/// A message of the present batch.
+#[derive(Debug)]
+struct Sent {
+    record: u64,
+    subject: String,
+    /// The answer of the stream, if there is one.
+    answer: Option<PublishAckFuture>,
+}
+
+/// What the server has done with a message.
+enum Outcome {
+    Arrived,
+    Forbidden,
+    Failed(ServerError),
+}
+
+/// After an error other than a forbidden subject, create it again.
 #[derive(Debug)]
 pub struct Publisher {
     server: UserServer,
@@ -53,8 +72,10 @@ pub struct Publisher {
     subjects: String,
     /// The settings of the stream, as they were last read.
     settings: Option<Config>,
-    /// The record of each message in the batch, and the answer of the stream.
-    batch: Vec<(u64, Option<PublishAckFuture>)>,
+    batch: Vec<Sent>,
+    forbidden: ForbiddenSubjects,
+    /// The subject of the last message that has arrived, unless it was forbidden since.
+    permitted: Option<String>,
     bytes: usize,
     /// False until a message has arrived. A stream that keeps refusing one message must not get the later ones again and again.
     has_succeeded: bool,
@@ -68,12 +89,20 @@ impl Publisher {
         stream: Option<&str>,
         subjects: &str,
     ) -> Result<Self, ServerError> {
+        let forbidden = server
+            .connected
+            .forbidden
+            .get_or_init(ForbiddenSubjects::new)
+            .clone();
+        server.raw.report_to(forbidden.clone());
         let mut publisher = Self {
             server,
             stream: stream.map(str::to_owned),
             subjects: subjects.to_owned(),
             settings: None,
             batch: Vec::new(),
+            forbidden,
+            permitted: None,
             bytes: 0,
             has_succeeded: false,
         };
@@ -109,6 +138,12 @@ impl Publisher {
     #[must_use]
     pub fn is_forbidden(&self) -> bool {
         self.server.connected.violation.get().is_some()
+    }
+
+    /// True if the server is known to allow at least one subject.
+    #[must_use]
+    pub const fn may_publish(&self) -> bool {
+        self.permitted.is_some()
     }
 
     async fn stored_from(&self, sequence: u64) -> Result<Option<StoredMessage>, ServerError> {
@@ -223,7 +258,11 @@ impl Publisher {
         } else {
             self.server.raw.publish_with_head(&subject, &head, &data);
         }
-        self.batch.push((record, answer));
+        self.batch.push(Sent {
+            record,
+            subject,
+            answer,
+        });
         Ok(None)
     }
 
@@ -233,51 +272,89 @@ impl Publisher {
     /// A message was refused, or got no answer.
     pub async fn finish_batch(&mut self) -> Result<(), FailedBatch> {
         self.bytes = 0;
-        self.has_succeeded |= !self.batch.is_empty();
-        let stream = self.stream.as_deref().unwrap_or_default();
-        let mut batch = std::mem::take(&mut self.batch).into_iter();
-        while let Some((record, answer)) = batch.next() {
-            let Some(answer) = answer else {
-                let passed = self.server.raw.round_trip().await;
-                return passed.map_err(|why| FailedBatch {
-                    record,
-                    confirmed: Vec::new(),
-                    error: ServerError::new(why),
-                });
-            };
-            let error = match answer.await {
-                Ok(stored) if stored.stream == stream => continue,
-                Ok(stored) => ServerError::new(format!(
-                    "the stream {} has stored the message, and not {stream}",
-                    stored.stream
-                )),
-                Err(error) => self.server.explain(&format!("the stream {stream}"), &error),
-            };
-            return Err(FailedBatch {
-                record,
-                confirmed: confirmed(stream, batch).await,
-                error,
-            });
+        let batch = std::mem::take(&mut self.batch);
+        let Some(record) = batch.first().map(|first| first.record) else {
+            return Ok(());
+        };
+        let batch_from = |record, error| FailedBatch {
+            record,
+            confirmed: Vec::new(),
+            forbidden: Vec::new(),
+            error,
+        };
+        if self.stream.is_none() {
+            let passed = self.server.raw.round_trip().await;
+            passed.map_err(|why| batch_from(record, ServerError::new(why)))?;
         }
-        Ok(())
+        let (mut failed, mut end) = (None::<FailedBatch>, None::<Instant>);
+        for Sent {
+            record,
+            subject,
+            answer,
+        } in batch
+        {
+            let outcome = self.outcome(&subject, answer);
+            let outcome = match end {
+                None => outcome.await,
+                Some(end) => match timeout_at(end, outcome).await {
+                    Ok(outcome) => outcome,
+                    Err(_) => continue,
+                },
+            };
+            match outcome {
+                Outcome::Arrived => {
+                    (self.has_succeeded, self.permitted) = (true, Some(subject));
+                    if let Some(failed) = &mut failed {
+                        failed.confirmed.push(record);
+                    }
+                }
+                Outcome::Forbidden => {
+                    self.permitted.take_if(|permitted| *permitted == subject);
+                    let failed =
+                        failed.get_or_insert_with(|| batch_from(record, violation(&subject)));
+                    if failed.record == record || !failed.forbidden.is_empty() {
+                        failed.forbidden.push((record, subject));
+                    }
+                }
+                Outcome::Failed(error) => {
+                    failed.get_or_insert_with(|| batch_from(record, error));
+                    end.get_or_insert_with(|| Instant::now() + REST_MAX);
+                }
+            }
+        }
+        self.forbidden.clear();
+        failed.map_or(Ok(()), Err)
+    }
+
+    /// Without a stream, the server must already have handled the message.
+    async fn outcome(&self, subject: &str, answer: Option<PublishAckFuture>) -> Outcome {
+        let Some(answer) = answer else {
+            return match self.forbidden.has(subject) {
+                true => Outcome::Forbidden,
+                false => Outcome::Arrived,
+            };
+        };
+        let answer = tokio::select! {
+            biased;
+            answer = answer.into_future() => answer,
+            () = self.forbidden.wait_for(subject) => return Outcome::Forbidden,
+        };
+        let stream = self.stream.as_deref().unwrap_or_default();
+        Outcome::Failed(match answer {
+            Ok(stored) if stored.stream == stream => return Outcome::Arrived,
+            Ok(stored) => ServerError::new(format!(
+                "the stream {} has stored the message, and not {stream}",
+                stored.stream
+            )),
+            Err(error) => self.server.explain(&format!("the stream {stream}"), &error),
+        })
     }
 }
 
-/// The records of those messages that `stream` has stored.
-async fn confirmed(
-    stream: &str,
-    sent: std::vec::IntoIter<(u64, Option<PublishAckFuture>)>,
-) -> Vec<u64> {
-    let (end, mut records) = (Instant::now() + REST_MAX, Vec::new());
-    for (record, answer) in sent {
-        if let Some(answer) = answer
-            && let Ok(Ok(stored)) = timeout_at(end, answer.into_future()).await
-            && stored.stream == stream
-        {
-            records.push(record);
-        }
-    }
-    records
+fn violation(subject: &str) -> ServerError {
+    ServerError::new(format!(
+        "the server reports a Permissions Violation for Publish to {subject}; let this user publish there"
+    ))
 }
 
 /// The size of the largest message, with its headers, that a stream stores for an event of this age.
