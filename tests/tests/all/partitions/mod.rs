@@ -13,11 +13,12 @@ mod shares;
 mod witnesses;
 
 use crate::cli::cmd::Cmd;
-use crate::cli::desk::{Desk, Up};
+use crate::cli::desk::{Desk, Up, copy};
 use crate::shared::manes;
 use crate::shared::server::NatsServer;
 use manes_runtime::manifest::home_of;
 use manes_tests::door::DoorClient;
+use std::path::Path;
 
 /// A role that needs a section `[model.default]`.
 const CLERK: &str = "[role.clerk]\nprompt = \"Help.\"";
@@ -59,6 +60,27 @@ impl Service {
 
     fn kill(&mut self, number: usize) {
         self.hosts[number].take().unwrap().kill();
+    }
+
+    /// Loses all ledgers and machines, and starts the service from a backup. Returns the lost machines, and the notes of `manes copy`.
+    fn restore(&mut self, backup: &Path) -> (Vec<Desk>, String) {
+        let (count, mut said) = (self.desks.len(), String::new());
+        (0..count).for_each(|number| self.kill(number));
+        let mut lost = Vec::new();
+        for number in 0..count {
+            let stream = format!("$JS.API.STREAM.DELETE.MANES_shop~{number}");
+            self.server.client().inquire(stream.trim_end_matches("~0"));
+            let old = &self.desks[number];
+            let machine = Desk::new(&std::fs::read_to_string(old.manifest()).unwrap());
+            copy(&old.home().join("keys"), &machine.home().join("keys"));
+            std::fs::remove_dir_all(old.home()).unwrap();
+            let part = backup.join(format!("partition-{number}"));
+            let copying = manes(&machine, part.to_str().unwrap()).args(["copy", &self.ledger]);
+            said += &copying.ok().stderr;
+            lost.push(std::mem::replace(&mut self.desks[number], machine));
+        }
+        (0..count).for_each(|number| self.start(number));
+        (lost, said)
     }
 
     /// Creates a token. `options` begins with its name.

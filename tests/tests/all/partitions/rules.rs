@@ -175,6 +175,25 @@ fn a_restored_first_partition_revives_nothing_that_another_one_knows_of() {
 }
 
 #[test]
+fn a_restored_service_revives_no_token() {
+    let model = parrot();
+    let mut service = Service::new(2, &[CLERK, &model.section("")]);
+    let leaked = service.token("leaked --read");
+    let backup = service.desks[0].data("backup");
+    service.manes(0, "backup").arg(&backup).ok();
+    service.manes(0, "token revoke leaked").ok();
+    let (_lost, said) = service.restore(&backup);
+    assert!(said.contains("manes token create"), "{said}");
+    let later = service.token("later --read");
+    for number in 0..2 {
+        service.door(number, &leaked).get("/v1/host").json(401);
+    }
+    service.kill(0);
+    service.start(0);
+    service.door(0, &later).get("/v1/host").json(200);
+}
+
+#[test]
 fn a_revocation_takes_effect_while_the_first_partition_has_no_space() {
     let (service, _model, _shop) = refunding(2);
     let leaked = service.token("leaked --read");

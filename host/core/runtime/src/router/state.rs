@@ -125,7 +125,7 @@ pub struct RouterState {
     /// The position of the last record that says that the ledger comes from a backup, or 0.
     pub(super) restored_at: u64,
     /// The time of that record, or 0.
-    restored_ns: u64,
+    pub restored_ns: u64,
     /// Events without subscribers whose unrouted record has not been read from the ledger yet.
     unrouted: HashSet<EventKey>,
     /// Agents that may have an attempt to start. An agent that cannot start one for its own

@@ -3,7 +3,7 @@
 //! Only what restricts comes back: revocations, pauses and the used values of `once`. The other partitions need no leader for that,
 //! because it is read from their ledgers.
 
-use super::PRINCIPAL;
+use super::{PRINCIPAL, note, noted};
 use crate::call::api_error;
 use crate::seen::Seen;
 use manes_api::ApiError;
@@ -21,6 +21,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The key below [`PARTITIONS`] at which a partition keeps its [`Seen`].
 pub(super) const SEEN: &str = "seen";
+/// The key with the position of the last restore after which partition 0 has checked its tokens.
+const CHECKED: &str = "checked";
 
 /// What the ledger of another partition says about the rules.
 #[derive(Debug, Default)]
@@ -31,6 +33,8 @@ pub struct Knowledge {
     all_tokens: BTreeSet<Digest>,
     paused: Vec<String>,
     taken: Vec<(FlowId, OnceClaim)>,
+    /// The time of its own last restore, or 0.
+    restored_ns: u64,
 }
 
 impl Knowledge {
@@ -65,14 +69,52 @@ impl Knowledge {
                 Some(_) => {}
             }
         }
-        let agents = RouterSnapshot::read(ledger)?.into_state().agents;
+        let state = RouterSnapshot::read(ledger)?.into_state();
+        known.restored_ns = state.restored_ns;
         known.paused.extend(
-            agents
+            state
+                .agents
                 .into_iter()
                 .filter(|(_, agent)| agent.paused)
                 .map(|(name, _)| name),
         );
         Ok(known)
+    }
+
+    /// Revokes the tokens of the backup that this partition does not confirm. One that was restored too lacks the same revocations,
+    /// so it confirms none, and leaves the decision to the others unless it `is_last`.
+    pub(super) async fn check_tokens(
+        &self,
+        host: &Host,
+        restored_at: u64,
+        is_last: bool,
+    ) -> Result<(), ApiError> {
+        if noted(host, CHECKED).await? == Some(restored_at.to_string()) {
+            return Ok(());
+        }
+        let time_of = |record: u64| {
+            let entry = host.ledger().read(record, 1).map_err(api_error)?.pop();
+            Ok::<u64, ApiError>(entry.map_or(0, |entry| entry.envelope.time_ns))
+        };
+        let backup_ns = time_of(restored_at.saturating_sub(1))?;
+        let is_witness = self.restored_ns < backup_ns && !self.all_tokens.is_empty();
+        if !is_witness && !is_last {
+            return Ok(());
+        }
+        // Partition 0 has created no token since the restore, because it takes no work until it has heard all others.
+        for (hash, token) in host.tokens().await.map_err(api_error)? {
+            if is_witness && self.tokens.contains(&hash) {
+                continue;
+            }
+            let name = &token.view.name;
+            host.revoke_token(name, PRINCIPAL)
+                .await
+                .map_err(api_error)?;
+            tracing::warn!(
+                "the token {name} is revoked, because no other partition can confirm that it stayed valid after the backup; `manes token create {name}` replaces it"
+            );
+        }
+        note(host, CHECKED, restored_at.to_string()).await
     }
 
     /// Applies it to partition 0, and logs what that changes.

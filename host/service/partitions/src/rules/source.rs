@@ -32,7 +32,7 @@ pub(crate) struct Source {
     changes: Mutex<usize>,
     /// Keeps a call that takes a value again behind the step that gives it back, even if nobody waits for that step any more.
     steps: RwLock<()>,
-    /// The partitions that may know more than this ledger. They get no answer until it has learnt from them.
+    /// The partitions that may know more than this ledger. No partition gets the rules until it has learnt from them.
     pub(crate) unheard: watch::Sender<BTreeSet<u32>>,
 }
 
@@ -59,10 +59,8 @@ impl Source {
             }
         };
         for number in 1..self.peers.own.count {
-            let heard = noted(host, format!("heard/{number}")).await?;
-            let heard = heard.and_then(|heard| serde_json::from_str::<Heard>(&heard).ok());
             let is_known = noted(host, number).await?.is_some();
-            if heard.map_or(0, |(at, _)| at) < restored_at || (is_refilled && is_known) {
+            if heard_at(host, number).await? < restored_at || (is_refilled && is_known) {
                 self.unheard.send_modify(|unheard| unheard.extend([number]));
             }
         }
@@ -83,14 +81,25 @@ impl Source {
         number: u32,
         known: &Knowledge,
     ) -> Result<(), ApiError> {
+        let restored_at = host.restored_at().await.map_err(api_error)?;
+        let mut awaited = Vec::new();
+        for other in 1..self.peers.own.count {
+            if heard_at(host, other).await? < restored_at {
+                awaited.push(other);
+            }
+        }
         let mut result = Ok(());
         let work = async {
             result = known.apply(host, number).await;
+            if result.is_ok() && awaited.contains(&number) {
+                let is_last = awaited.len() == 1;
+                result = Box::pin(known.check_tokens(host, restored_at, is_last)).await;
+            }
             Response::default()
         };
         self.change_here(host, work).await?;
         result?;
-        let heard: Heard = (host.restored_at().await.map_err(api_error)?, known.seen);
+        let heard: Heard = (restored_at, known.seen);
         note(
             host,
             format!("heard/{number}"),
@@ -102,7 +111,7 @@ impl Source {
         Ok(())
     }
 
-    /// Refuses a partition that has seen later rules, until this ledger has learnt them.
+    /// Refuses all partitions while one may have seen later rules, until this ledger has learnt them.
     async fn check_heard(
         &self,
         host: &Host,
@@ -120,12 +129,7 @@ impl Source {
                 self.unheard.send_modify(|unheard| unheard.extend([number]));
             }
         }
-        match self.unheard.borrow().contains(&number) {
-            true => Err(unavailable(format!(
-                "partition 0 was restored, and has not read the ledger of partition {number} yet"
-            ))),
-            false => Ok(()),
-        }
+        self.obstacle().map_or(Ok(()), |why| Err(unavailable(why)))
     }
 
     /// Lets all running partitions refuse a token without writing anything. Returns those that have not confirmed it, or `None` if
@@ -159,7 +163,7 @@ impl Source {
             .send_replace(Rules::of(host, Some(host.ledger().id())).await.ok());
     }
 
-    /// Makes the notice describe the rules, unless they are changing.
+    /// Makes the notice describe the rules, unless they are changing or may allow too much.
     pub(crate) async fn announce(&self, host: &Host) -> Result<(), ApiError> {
         let changes = self.changes.lock().await;
         check_leads(host)?;
@@ -170,7 +174,7 @@ impl Source {
             .rules
             .borrow()
             .as_ref()
-            .filter(|_| *changes == 0)
+            .filter(|_| *changes == 0 && self.obstacle().is_none())
             .map(|rules| rules.summary.notice());
         let (notice, shared) = (notice.unwrap_or_default(), &self.peers.shared);
         if shared
@@ -314,6 +318,13 @@ impl Source {
 
 /// The position of the last restore when this ledger has learnt from a partition, and what that partition had seen.
 type Heard = (u64, Option<Seen>);
+
+/// The position of the last restore after which this ledger has learnt from a partition, or 0.
+async fn heard_at(host: &Host, number: u32) -> Result<u64, ApiError> {
+    let heard = noted(host, format!("heard/{number}")).await?;
+    let heard = heard.and_then(|heard| serde_json::from_str::<Heard>(&heard).ok());
+    Ok(heard.map_or(0, |(at, _)| at))
+}
 
 /// A leader that cannot write may already have a successor with newer rules.
 fn check_leads(host: &Host) -> Result<(), ApiError> {

@@ -113,6 +113,15 @@ async fn copy_ledger(global: &Global, address: &str) -> anyhow::Result<(LedgerId
         )?;
     }
     drop(copying);
+    if is_restored && own.is_none_or(|own| own.number == 0) {
+        print_note!(
+            "a backup lacks the later revocations, so the next host revokes all of its tokens{}; `manes token list` shows them until then, and `manes token create` replaces them",
+            match own {
+                Some(_) => ", unless a partition that was not restored confirms them",
+                None => "",
+            }
+        );
+    }
     let sent = (id, records);
     if global.json {
         return Ok(sent);

@@ -92,7 +92,7 @@ impl Host {
     /// After a restore, revokes the tokens that may have been revoked in the lost records. Returns false if no check was needed.
     async fn revoke_restored_tokens(&self) -> Result<bool, HostError> {
         let restored_at = self.restored_at().await?;
-        // A partition learns the revocations from the other ones.
+        // Partition 0 checks its tokens against the other partitions, which then follow it.
         if restored_at == 0 || self.manifest().partition.is_some_and(Partition::is_divided) {
             return Ok(false);
         }
