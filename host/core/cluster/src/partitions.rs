@@ -93,11 +93,17 @@ impl SharedLedger {
     }
 
     /// Adds a message with a valid topic to the incoming ones of a partition, whose ledger recognises repetitions. Returns false if it is too large.
+    /// `is_again` says that it may have been added before, which a restored ledger cannot know.
     ///
     /// # Errors
     /// The server has not confirmed it.
-    pub async fn pass_on(&self, event: &IncomingEvent, number: u32) -> Result<bool, ServerError> {
-        self.server.pass_on(event, number).await
+    pub async fn pass_on(
+        &self,
+        event: &IncomingEvent,
+        number: u32,
+        is_again: bool,
+    ) -> Result<bool, ServerError> {
+        self.server.pass_on(event, number, is_again).await
     }
 
     /// Replaces the notice of this ledger durably. An erasure removes it.

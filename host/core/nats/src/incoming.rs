@@ -58,7 +58,7 @@ pub(super) async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infall
         host,
         shared.incoming_events().await?,
         Origin::Ledger(shared),
-        source.as_ref(),
+        Some(&source),
     )
     .await
 }
@@ -75,6 +75,7 @@ pub(super) async fn receive_from(
         Origin::Ledger(_) => (PRINCIPAL.to_owned(), None),
         Origin::Section(name, input) => (submitter(name), Some(input)),
     };
+    let moved = unconfirmed.clone();
     let recording = async move {
         let mut delayed = DelayedThreads::default();
         loop {
@@ -85,40 +86,16 @@ pub(super) async fn receive_from(
                 drop(unconfirmed.send((0, event)).await);
                 continue;
             }
-            if let Some(why) = cloud_events::fault(&event.headers) {
-                event.unreadable.get_or_insert(why);
-            }
-            if let Some(topic) = input.and_then(|input| input.topic.as_ref()) {
-                event.topic = topic.to_string();
-            }
-            let content_type = event.content_type.clone();
-            let mut message = MessageEvent::read(
-                host,
-                &event.topic,
-                content_type,
-                &event.headers,
-                &event.data,
-            );
-            if let Some(Err(why)) = input.map(|input| message.restrict(host, &event, input)) {
-                event.unreadable.get_or_insert(why);
-            }
-            if let Err(error) = event.topic.parse::<Topic>() {
-                let (topic, why) = (event.topic.clone(), error.to_string());
-                let refusal = HostError::Topic { topic, why };
-                event.unreadable.get_or_insert(refusal.to_string());
-            }
+            let message = read(host, &mut event, input);
             // No other partition could do more with a message that is no event.
             let is_valid = event.unreadable.is_none();
             if let Some(home) = partitions::other_home(own, &message).filter(|_| is_valid) {
-                drop(
-                    foreign
-                        .send(Move {
-                            event,
-                            message,
-                            home,
-                        })
-                        .await,
-                );
+                let next = Move {
+                    event,
+                    message,
+                    home,
+                };
+                drop(foreign.send(next).await);
                 continue;
             }
             loop {
@@ -142,11 +119,38 @@ pub(super) async fn receive_from(
         }
     };
     let moving = async move {
-        if let Origin::Ledger(shared) = origin {
-            partitions::move_messages(shared, host, moves).await;
+        if let (Origin::Ledger(shared), Some(source)) = (origin, source) {
+            partitions::move_messages(shared, host, source, moves, moved).await;
         }
     };
     tokio::join!(recording, Box::pin(confirm(host, recorded, source)), moving).0
+}
+
+/// The event in a message. If it cannot be one, `unreadable` says why.
+fn read(host: &Host, event: &mut IncomingEvent, input: Option<&NatsInput>) -> MessageEvent {
+    if let Some(why) = cloud_events::fault(&event.headers) {
+        event.unreadable.get_or_insert(why);
+    }
+    if let Some(topic) = input.and_then(|input| input.topic.as_ref()) {
+        event.topic = topic.to_string();
+    }
+    let content_type = event.content_type.clone();
+    let mut message = MessageEvent::read(
+        host,
+        &event.topic,
+        content_type,
+        &event.headers,
+        &event.data,
+    );
+    if let Some(Err(why)) = input.map(|input| message.restrict(host, event, input)) {
+        event.unreadable.get_or_insert(why);
+    }
+    if let Err(error) = event.topic.parse::<Topic>() {
+        let (topic, why) = (event.topic.clone(), error.to_string());
+        let refusal = HostError::Topic { topic, why };
+        event.unreadable.get_or_insert(refusal.to_string());
+    }
+    message
 }
 
 async fn confirm(

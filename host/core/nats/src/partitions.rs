@@ -5,6 +5,7 @@ use super::answer::Answer;
 use super::message::{MessageEvent, PRINCIPAL};
 use super::order::{Order, Turn};
 use super::refused;
+use super::source::Source;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use manes_api::{ApiError, ErrorCode};
 use manes_cluster::{IncomingEvent, Requester, SharedLedger};
@@ -38,10 +39,13 @@ pub(super) struct Move {
 }
 
 /// Moves one message of each user at a time. The server limits the number of those that wait here, and keeps them if `moves` ends.
+/// A message that is moved goes to `unconfirmed`, like one that has become an event.
 pub(super) async fn move_messages(
     shared: &SharedLedger,
     host: &Host,
+    source: &Source<'_>,
     mut moves: mpsc::Receiver<Move>,
+    unconfirmed: mpsc::Sender<(u64, IncomingEvent)>,
 ) {
     let rooms =
         Vec::from_iter((0..own(host).count).map(|_| Semaphore::new(MOVING_BYTES_MAX as usize)));
@@ -58,17 +62,18 @@ pub(super) async fn move_messages(
                 // The server delivers a message again if it waits here for long.
                 if let Some(room) = rooms.get(next.home as usize) && sequences.insert(next.event.sequence) {
                     let turn = users.join(Some(next.message.user().unwrap_or_default().to_owned()));
-                    moving.push(move_one(shared, host, next, room, turn));
+                    moving.push(move_one(shared, host, (source, &unconfirmed), next, room, turn));
                 }
             }
         }
     }
 }
 
-/// Returns the sequence number of the message when it is confirmed.
+/// Returns the sequence number of the message when only its confirmation remains, or when it has to come again.
 async fn move_one(
     shared: &SharedLedger,
     host: &Host,
+    (source, unconfirmed): (&Source<'_>, &mpsc::Sender<(u64, IncomingEvent)>),
     Move {
         event,
         message,
@@ -83,27 +88,30 @@ async fn move_one(
         .acquire_many(bytes.clamp(MESSAGE_BYTES_MIN, MOVING_BYTES_MAX))
         .await;
     let sequence = event.sequence;
-    if !store(shared, &event, home).await {
+    let mut records = 0;
+    if !store(shared, &event, home, source.may_repeat(&event)).await {
         let why = format!(
             "together with its id, it exceeds max_payload of the NATS server, so it cannot be passed to partition {home}"
         );
-        // Without a confirmation, the server delivers it again.
-        if refused::keep(host, PRINCIPAL, &event, message.content, &why)
-            .await
-            .is_err()
-        {
-            return sequence;
+        match refused::keep(host, PRINCIPAL, &event, message.content, &why).await {
+            Ok(kept) => records = kept,
+            // Without a confirmation, the server delivers it again.
+            Err(_) => return sequence,
         }
     }
-    event.confirm().await;
+    // Nothing may wait after `settle`, because a delivery that is dropped as a repetition meanwhile would stay open.
+    if let Ok(place) = unconfirmed.reserve().await {
+        source.settle(&event);
+        place.send((records, event));
+    }
     sequence
 }
 
 /// Returns false if the message is too large.
-async fn store(shared: &SharedLedger, event: &IncomingEvent, home: u32) -> bool {
+async fn store(shared: &SharedLedger, event: &IncomingEvent, home: u32, is_again: bool) -> bool {
     let mut failures = 0_u64;
     loop {
-        match shared.pass_on(event, home).await {
+        match shared.pass_on(event, home, is_again).await {
             Ok(fits) => return fits,
             Err(error) if failures == 1 => tracing::warn!(
                 "cannot pass a message from NATS on to partition {home}: {error}; the host retries"

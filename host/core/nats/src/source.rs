@@ -26,6 +26,10 @@ pub(super) struct Source<'a> {
     progress: Mutex<SourceProgress>,
     /// The position in the ledger.
     noted: Mutex<SourcePosition>,
+    /// An earlier connection may have received the messages before this one.
+    first_new: u64,
+    /// The time of the ledger's last restore, or 0.
+    restored_ns: u64,
 }
 
 /// What a section reads, if it names a stream.
@@ -167,14 +171,11 @@ impl<'a> Source<'a> {
         Ok((source, server.read(consumer).await?))
     }
 
-    /// Continues `manes.NAME.in`. `None` in a partition, whose mover confirms messages without a note.
+    /// Continues `manes.NAME.in`.
     pub(super) async fn of_ledger(
         host: &'a Host,
         shared: &SharedLedger,
-    ) -> Result<Option<Self>, ServerError> {
-        if partitions::own(host).count > 1 {
-            return Ok(None);
-        }
+    ) -> Result<Self, ServerError> {
         let survey = shared.survey_incoming().await?;
         let mut noted = read_position(host, PRINCIPAL).await?;
         // A ledger that gets no messages needs no record about them.
@@ -184,7 +185,7 @@ impl<'a> Source<'a> {
         let (source, position) =
             Self::resume(host, PRINCIPAL.to_owned(), survey, noted, StreamStart::All).await?;
         source.survey.rewind(&position).await?;
-        Ok(Some(source))
+        Ok(source)
     }
 
     /// Also returns the position at which the consumer has to be before the next note.
@@ -204,6 +205,8 @@ impl<'a> Source<'a> {
             host,
             submitter,
             progress: Mutex::new(survey.follow(position.clone())),
+            first_new: survey.first_new(&position),
+            restored_ns: restore.time_ns,
             survey,
             noted: Mutex::new(position.clone()),
         };
@@ -214,6 +217,12 @@ impl<'a> Source<'a> {
     pub(super) fn deliver(&self, event: &IncomingEvent) -> bool {
         let mut progress = self.progress.lock();
         progress.deliver(event.sequence, event.time_ns, event.delivery)
+            || (self.restored_ns > 0 && event.may_have_come_before(self.restored_ns))
+    }
+
+    /// True if an earlier connection may have received this message.
+    pub(super) const fn may_repeat(&self, event: &IncomingEvent) -> bool {
+        event.sequence < self.first_new
     }
 
     /// Notes that a message has its place in the ledger, or needs none.
@@ -253,9 +262,16 @@ impl<'a> Source<'a> {
             count,
             is_exact,
         } = &loss;
+        // The lost records of partition 0 would tell which messages it has moved to the others.
+        let own = partitions::own(self.host);
+        let may_have_moved = own.is_divided() && own.number == 0 && self.restored_ns > 0;
         let why = format!(
             "{}{count} messages have left the stream {stream} without being events of this ledger; let their senders repeat them",
-            if *is_exact { "" } else { "up to " }
+            if *is_exact && !may_have_moved {
+                ""
+            } else {
+                "up to "
+            }
         );
         let letter = Submission {
             submitter: self.submitter.clone(),

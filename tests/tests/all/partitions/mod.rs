@@ -65,7 +65,9 @@ impl Service {
     /// Loses all ledgers and machines, and starts the service from a backup. Returns the lost machines, and the notes of `manes copy`.
     fn restore(&mut self, backup: &Path) -> (Vec<Desk>, String) {
         let (count, mut said) = (self.desks.len(), String::new());
-        (0..count).for_each(|number| self.kill(number));
+        for host in self.hosts.iter_mut().filter_map(Option::take) {
+            host.kill();
+        }
         let mut lost = Vec::new();
         for number in 0..count {
             let stream = format!("$JS.API.STREAM.DELETE.MANES_shop~{number}");

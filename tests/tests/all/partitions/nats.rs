@@ -1,8 +1,9 @@
 //! The NATS subjects of a divided service behave as those of one ledger.
 
-use super::Service;
+use super::{CLERK, Service};
 use crate::cli::cmd::until;
 use crate::cli::desk::Desk;
+use crate::models::mock::{Mock, Reply};
 use crate::shared::erasing::{canary_leaves, documented, with_canary};
 use crate::shared::manifest;
 use crate::shared::server::{NatsClient, NatsCluster, NatsServer, NatsVersion};
@@ -28,6 +29,11 @@ fn await_messages(service: &Service, stream: &str, count: usize) {
     until(&format!("{count} messages in {stream}"), || {
         (state(service, stream)["messages"] == count).then_some(())
     });
+}
+
+fn await_confirmations(service: &Service) {
+    await_messages(service, "_in", 0);
+    await_messages(service, "~1_in", 0);
 }
 
 fn subscriber(service: &Service, subject: &str) -> NatsClient {
@@ -141,6 +147,7 @@ fn each_request_gets_one_answer_with_the_documented_permissions() {
     send(&mut service.server.client(), &users[1], "canary42");
     await_messages(&service, "~0_out", 2);
     await_messages(&service, "~1_out", 3);
+    await_confirmations(&service);
     service.manes(0, &format!("forget {} --yes", users[1])).ok();
     canary_leaves(&[service.server.store()]);
 
@@ -181,7 +188,78 @@ fn a_forgotten_user_is_in_no_stream_through_which_their_events_passed() {
             with_canary(&stores).contains("$SYS"),
             "the Raft logs have the canary"
         );
+        await_confirmations(&service);
         service.manes(0, &format!("forget {user} --yes")).ok();
         canary_leaves(&stores);
     }
+}
+
+/// Stores a message for a user in a stream of the service, such as `shop` or `shop~1`.
+fn store(service: &Service, name: &str, headers: &[(&str, &str)], topic: &str) {
+    let mut client = service.server.writer(name);
+    client.subscribe("answers");
+    client.publish_with(headers, &format!("manes.{name}.in.{topic} answers"), "hi");
+    assert!(client.next().1["seq"].is_u64());
+}
+
+fn await_letter(service: &Service, text: &str) {
+    until(text, || {
+        let letters = service.manes(0, "dead").json().to_string();
+        letters.contains(text).then_some(())
+    });
+}
+
+#[test]
+fn each_partition_reports_the_messages_that_a_restore_has_lost() {
+    let mut service = service_on(NatsServer::start(""), "", 2);
+    (0..2).for_each(|number| service.start(number));
+    let send_to = |service: &Service, numbers: &[usize]| {
+        for number in numbers {
+            let user = service.user(*number);
+            store(service, "shop", &[("ce-manesuser", &user)], "a.out");
+        }
+        await_confirmations(service);
+    };
+    send_to(&service, &[0, 1]);
+    assert_eq!(service.manes(0, "dead").json(), json!([]));
+    let backup = service.desks[0].data("backup");
+    service.manes(0, "backup").arg(&backup).ok();
+    send_to(&service, &[1, 0, 1]);
+    let _lost = service.restore(&backup);
+    await_letter(&service, "3 messages have left the stream MANES_shop_in");
+    await_letter(&service, "2 messages have left the stream MANES_shop~1_in");
+}
+
+#[test]
+fn a_message_that_is_moved_again_after_a_restore_asks_before_it_writes() {
+    let model = Mock::new(|request| match request.results().is_empty() {
+        true => Reply::call("shop__refund", json!({ "order": "A1" })),
+        false => Reply::say("Done."),
+    });
+    let shop = Mock::obliging(&["refund"]);
+    let sections = [
+        CLERK,
+        "tools = ['shop/refund']",
+        &model.section(""),
+        &shop.server("shop"),
+    ];
+    let mut service = Service::new(2, &sections);
+    let (user, backup) = (service.user(1), service.desks[0].data("backup"));
+    service.manes(0, "backup").arg(&backup).ok();
+    drop(service.server.writer("shop"));
+    service.kill(0);
+    // The message is still in its stream, and without the consumer nobody knows whether it was moved.
+    store(&service, "shop", &[("ce-manesuser", &user)], "clerk");
+    let mut client = service.server.client();
+    client.inquire("$JS.API.CONSUMER.DELETE.MANES_shop_in.leader");
+    let _lost = service.restore(&backup);
+    until("the question", || {
+        let questions = service.manes(0, "answer").json();
+        (questions != json!([])).then_some(())
+    });
+    assert!(shop.calls().is_empty());
+    store(&service, "shop", &[("ce-manesuser", &user)], "clerk");
+    until("the refund for a new message", || {
+        (shop.calls().len() == 1).then_some(())
+    });
 }

@@ -113,6 +113,16 @@ impl StreamSurvey {
         position
     }
 
+    /// The sequence number of the first message that no earlier connection can have received.
+    #[must_use]
+    pub fn first_new(&self, position: &SourcePosition) -> u64 {
+        let consumer = self.consumer.as_ref();
+        let last = consumer.map_or(self.info.state.last_sequence, |consumer| {
+            consumer.delivered.stream_sequence
+        });
+        (last + 1).max(position.end).max(position.reread_end)
+    }
+
     /// Follows the deliveries of a consumer that is at `position`.
     #[must_use]
     pub fn follow(&self, mut position: SourcePosition) -> SourceProgress {
