@@ -10,7 +10,7 @@ use super::message::{MessageEvent, PRINCIPAL, fingerprint, submitter};
 use super::partitions::{self, Move};
 use super::refused;
 use super::source::Source;
-use manes_cluster::{IncomingEvent, IncomingEvents, ServerError, SharedLedger};
+use manes_cluster::{IncomingEvent, IncomingEvents, ServerError, SharedLedger, StreamLook};
 use manes_engine::content::event::{EventContent, REREAD, USER};
 use manes_format::ids::{hash, hex};
 use manes_policy::topic::Topic;
@@ -19,7 +19,6 @@ use manes_runtime::manifest::NatsInput;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::{MissedTickBehavior, interval};
 
 /// Maximum number of messages that wait until their events are durable.
 const UNCONFIRMED_MAX: usize = 512;
@@ -52,22 +51,29 @@ pub(super) enum Origin<'a> {
 }
 
 /// Submits the messages on `manes.NAME.in` as events.
-pub(super) async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infallible, ServerError> {
+pub(super) async fn receive(
+    shared: &SharedLedger,
+    host: &Host,
+    report: impl Fn(Option<String>),
+) -> Result<Infallible, ServerError> {
     let source = Box::pin(Source::of_ledger(host, shared)).await?;
     receive_from(
         host,
         shared.incoming_events().await?,
         Origin::Ledger(shared),
         Some(&source),
+        report,
     )
     .await
 }
 
+/// `report` gets the problems that do not end the connection.
 pub(super) async fn receive_from(
     host: &Host,
     mut incoming: IncomingEvents,
     origin: Origin<'_>,
     source: Option<&Source<'_>>,
+    report: impl Fn(Option<String>),
 ) -> Result<Infallible, ServerError> {
     let (unconfirmed, recorded) = mpsc::channel(UNCONFIRMED_MAX);
     let (own, (foreign, moves)) = (partitions::own(host), mpsc::channel(UNCONFIRMED_MAX));
@@ -123,7 +129,19 @@ pub(super) async fn receive_from(
             partitions::move_messages(shared, host, source, moves, moved).await;
         }
     };
-    tokio::join!(recording, Box::pin(confirm(host, recorded, source)), moving).0
+    let watching = async move {
+        match source {
+            Some(source) => source.watch(report).await,
+            None => std::future::pending().await,
+        }
+    };
+    let confirming = async move {
+        tokio::select! {
+            () = confirm(host, recorded, source) => {}
+            never = watching => match never {},
+        }
+    };
+    tokio::join!(recording, Box::pin(confirming), moving).0
 }
 
 /// The event in a message. If it cannot be one, `unreadable` says why.
@@ -159,13 +177,13 @@ async fn confirm(
     source: Option<&Source<'_>>,
 ) {
     let mut durable = host.ledger().durable();
-    let (mut reviews, mut reviewed) = (interval(REVIEW_EVERY), 0_u64);
-    reviews.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // The confirmations go on while the server is slow to answer a look.
+    let (mut looking, mut reviewed) = (Box::pin(look_after(source, Duration::ZERO)), 0_u64);
     loop {
         let mut batch = Vec::new();
-        let is_review = tokio::select! {
-            _ = recorded.recv_many(&mut batch, UNCONFIRMED_MAX) => false,
-            _ = reviews.tick(), if source.is_some() => true,
+        let (is_review, look) = tokio::select! {
+            _ = recorded.recv_many(&mut batch, UNCONFIRMED_MAX) => (false, None),
+            look = &mut looking => (true, look),
         };
         if batch.is_empty() && !is_review {
             return;
@@ -177,15 +195,16 @@ async fn confirm(
         let noted = match source {
             Some(source) if is_review => {
                 reviewed += 1;
+                looking.set(look_after(Some(source), REVIEW_EVERY));
                 source
-                    .review(reviewed.is_multiple_of(REVIEWS_PER_NOTE))
+                    .review(look, reviewed.is_multiple_of(REVIEWS_PER_NOTE))
                     .await
             }
             Some(source) => source.note().await,
             None => Ok(()),
         };
         if let Err(error) = noted {
-            // The server delivers the messages again.
+            // The server delivers the messages again, and the source reports a failure that lasts.
             tracing::debug!(%error, "cannot record the position in a stream");
             continue;
         }
@@ -199,6 +218,15 @@ async fn confirm(
             }
         }
     }
+}
+
+/// Never returns without a source.
+async fn look_after(source: Option<&Source<'_>>, pause: Duration) -> Option<StreamLook> {
+    let Some(source) = source else {
+        return std::future::pending().await;
+    };
+    tokio::time::sleep(pause).await;
+    source.look().await
 }
 
 async fn record(

@@ -3,6 +3,7 @@
 mod answer;
 mod cloud_events;
 mod delayed;
+mod duty;
 mod incoming;
 mod message;
 mod order;
@@ -51,7 +52,7 @@ pub async fn exchange(shared: &SharedLedger, host: &Host) -> Infallible {
     let receiving = repeat(
         report(Problem::Incoming),
         "receive events from NATS",
-        || receive(shared, host),
+        || receive(shared, host, report(Problem::Incoming)),
     );
     tokio::join!(receiving, publishing).0
 }

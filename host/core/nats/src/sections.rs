@@ -248,7 +248,7 @@ async fn run(
             Direction::In(input) => {
                 let starting = Mutex::new(starting);
                 let what = format!("receive the events of [{label}]");
-                let task = || receive(ledger, host, (name, input), starting.lock().take());
+                let task = || receive(ledger, host, (name, input), starting.lock().take(), report);
                 let counting = count_waiting(ledger, host, (name, input), &label);
                 tokio::join!(repeat(report, &what, task), counting).0
             }
@@ -314,6 +314,7 @@ async fn receive(
     host: &Host,
     (name, input): (&str, &NatsInput),
     starting: Option<mpsc::Sender<()>>,
+    report: impl Fn(Option<String>),
 ) -> Result<Infallible, ServerError> {
     let server = connect(ledger, host.manifest()).await?;
     let subject = input.subject.as_ref().map(|subject| subject.as_str());
@@ -335,6 +336,7 @@ async fn receive(
         incoming,
         Origin::Section(name, input),
         source.as_ref(),
+        report,
     )
     .await
 }

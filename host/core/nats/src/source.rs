@@ -1,10 +1,12 @@
 //! Keeps the position of a stream in the ledger's memory, and reports the messages that are gone.
 
+use super::duty::Duty;
 use super::message::{PRINCIPAL, submitter};
 use super::partitions;
 use manes_cluster::{
     IncomingEvent, IncomingEvents, LastRestore, LostMessages, ServerError, SharedLedger,
-    SourcePosition, SourceProgress, StreamReading, StreamStart, StreamSurvey, UserServer,
+    SourcePosition, SourceProgress, StreamLook, StreamReading, StreamStart, StreamSurvey,
+    UserServer,
 };
 use manes_engine::content::event::EventContent;
 use manes_engine::recorded::bodies::MemoryBody;
@@ -16,6 +18,11 @@ use manes_runtime::manifest::{Manifest, NatsInput, NatsStart};
 use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::time::Duration;
+
+/// The time between two checks whether a source still does its duties.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// A stream that this host reads.
 pub(super) struct Source<'a> {
@@ -30,6 +37,8 @@ pub(super) struct Source<'a> {
     first_new: u64,
     /// The time of the ledger's last restore, or 0.
     restored_ns: u64,
+    looking: Duty,
+    noting: Duty,
 }
 
 /// What a section reads, if it names a stream.
@@ -207,6 +216,8 @@ impl<'a> Source<'a> {
             progress: Mutex::new(survey.follow(position.clone())),
             first_new: survey.first_new(&position),
             restored_ns: restore.time_ns,
+            looking: Duty::default(),
+            noting: Duty::default(),
             survey,
             noted: Mutex::new(position.clone()),
         };
@@ -232,6 +243,10 @@ impl<'a> Source<'a> {
 
     /// Writes the position into the ledger. This must precede the confirmation of each message.
     pub(super) async fn note(&self) -> Result<(), ServerError> {
+        self.noting.attempt(Box::pin(self.write())).await
+    }
+
+    async fn write(&self) -> Result<(), ServerError> {
         let position = self.progress.lock().position();
         let is_noted = *self.noted.lock() == position;
         if !is_noted {
@@ -241,15 +256,53 @@ impl<'a> Source<'a> {
         Ok(())
     }
 
-    /// Asks the server for messages that are gone. Unless `is_due`, a position that has only passed other subjects is not written.
-    pub(super) async fn review(&self, is_due: bool) -> Result<(), ServerError> {
-        let look = self.survey.look().await;
+    /// Asks the server what the stream contains.
+    pub(super) async fn look(&self) -> Option<StreamLook> {
+        let look = Box::pin(self.survey.look());
+        self.looking.attempt(look).await.ok()
+    }
+
+    /// Reports the messages that are gone. Unless `is_due`, a position that has only passed other subjects is not written.
+    pub(super) async fn review(
+        &self,
+        look: Option<StreamLook>,
+        is_due: bool,
+    ) -> Result<(), ServerError> {
         let is_urgent =
             look.is_some_and(|look| self.progress.lock().look(look, &self.noted.lock()));
-        if self.report().await? || (is_urgent && self.survey.keeps_messages()) || is_due {
-            self.note().await?;
+        let is_due =
+            is_due || self.noting.has_failed() || (is_urgent && self.survey.keeps_messages());
+        let work = async {
+            match self.report().await? || is_due {
+                true => self.write().await,
+                false => Ok(()),
+            }
+        };
+        self.noting.attempt(Box::pin(work)).await
+    }
+
+    /// Tells `report` while the notes or the looks keep failing, and once when they work again.
+    pub(super) async fn watch(&self, report: impl Fn(Option<String>)) -> Infallible {
+        let stream = self.noted.lock().stream().to_owned();
+        let mut has_reported = false;
+        loop {
+            tokio::time::sleep(CHECK_EVERY).await;
+            let noting = self.noting.check().map(|why| {
+                format!("cannot record the position in the stream {stream}, so its messages stay unconfirmed: {why}")
+            });
+            let looking = self
+                .looking
+                .check()
+                .map(|why| format!("cannot look for lost messages in the stream {stream}: {why}"));
+            let problem = noting.or(looking);
+            let had_reported = std::mem::replace(&mut has_reported, problem.is_some());
+            if !had_reported && let Some(why) = &problem {
+                tracing::warn!("{why}; the host retries");
+            }
+            if had_reported || has_reported {
+                report(problem);
+            }
         }
-        Ok(())
     }
 
     /// Keeps a dead letter with the number of lost messages. Returns false if there are none.

@@ -1,6 +1,7 @@
 //! Compares the position of a ledger with the stream and the consumer that it finds, and decides where to continue.
 
 use super::progress::{SourcePosition, SourceProgress, StreamLook};
+use crate::connect::failed;
 use crate::server::ServerError;
 use async_nats::datetime::{DateTime, from_nanos};
 use async_nats::jetstream::consumer::{DeliverPolicy, Info as ConsumerInfo};
@@ -282,17 +283,20 @@ impl StreamSurvey {
             && self.retention() == RetentionPolicy::WorkQueue
         {
             let deleted = self.stream.delete_consumer(&self.name).await;
-            deleted.map_err(crate::connect::failed)?;
+            deleted.map_err(failed)?;
         }
         Ok(())
     }
 
-    /// What the stream contains now. `None` if the server does not tell, or if the stream is another one.
-    pub async fn look(&self) -> Option<StreamLook> {
-        let info = self.stream.get_info().await.ok();
-        let state = info.filter(|info| info.created == self.info.created)?.state;
-        let consumer = self.stream.consumer_info(&self.name).await.ok()?;
-        Some(StreamLook {
+    /// What the stream contains now.
+    ///
+    /// # Errors
+    /// The server does not tell, or the consumer is gone, as it is if the stream was created again.
+    pub async fn look(&self) -> Result<StreamLook, ServerError> {
+        let state = self.stream.get_info().await.map_err(failed)?.state;
+        let consumer = self.stream.consumer_info(&self.name).await;
+        let consumer = consumer.map_err(failed)?;
+        Ok(StreamLook {
             first: state.first_sequence,
             last: state.last_sequence,
             last_ns: nanos(state.last_timestamp),
