@@ -113,6 +113,15 @@ impl IncomingEvents {
         })
     }
 
+    /// The server stops delivering while this many messages are unconfirmed.
+    #[must_use]
+    pub fn unconfirmed_max(&self) -> usize {
+        match &self.source {
+            Source::Consumer(deliveries, _) => deliveries.unconfirmed_max,
+            Source::Subject(..) => usize::MAX,
+        }
+    }
+
     /// Waits for the next message.
     ///
     /// # Errors
@@ -237,6 +246,12 @@ impl IncomingEvent {
         &self.message.subject
     }
 
+    /// The size of the message, with its subject and its headers.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.message.length
+    }
+
     /// False for a message on a plain subject, which cannot be delivered again.
     #[must_use]
     pub fn is_stored(&self) -> bool {
@@ -328,6 +343,14 @@ pub(crate) fn headers_of(message: &async_nats::Message) -> BTreeMap<String, Stri
         ))
     });
     headers.collect()
+}
+
+/// A limit in the settings of a stream or a consumer, where only a positive number limits anything.
+fn limit(setting: i64) -> usize {
+    usize::try_from(setting)
+        .ok()
+        .filter(|limit| *limit > 0)
+        .unwrap_or(usize::MAX)
 }
 
 /// The settings that both streams share.

@@ -6,6 +6,7 @@
 use super::RETRY;
 use super::cloud_events;
 use super::delayed::DelayedThreads;
+use super::gathering::GATHER_MAX;
 use super::message::{MessageEvent, PRINCIPAL, fingerprint, submitter};
 use super::partitions::{self, Move};
 use super::refused;
@@ -19,14 +20,12 @@ use manes_runtime::manifest::NatsInput;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
 
 /// Maximum number of messages that wait until their events are durable.
 const UNCONFIRMED_MAX: usize = 512;
 /// The time after which a message that no stream keeps tries a full queue again.
 const QUEUE_WAIT: Duration = Duration::from_millis(20);
-/// Each note of the position costs a block, so fewer messages than this first wait a moment for further ones.
-const NOTE_AT_ONCE: usize = 64;
-const NOTE_AFTER: Duration = Duration::from_millis(50);
 /// The time between two looks for messages that have left their stream.
 const REVIEW_EVERY: Duration = Duration::from_secs(3);
 /// A position that only passes the messages of other subjects is written after this many looks.
@@ -81,7 +80,7 @@ pub(super) async fn receive_from(
         Origin::Ledger(_) => (PRINCIPAL.to_owned(), None),
         Origin::Section(name, input) => (submitter(name), Some(input)),
     };
-    let moved = unconfirmed.clone();
+    let (moved, unconfirmed_max) = (unconfirmed.clone(), incoming.unconfirmed_max());
     let recording = async move {
         let mut delayed = DelayedThreads::default();
         loop {
@@ -137,7 +136,7 @@ pub(super) async fn receive_from(
     };
     let confirming = async move {
         tokio::select! {
-            () = confirm(host, recorded, source) => {}
+            () = confirm(host, recorded, source, unconfirmed_max) => {}
             never = watching => match never {},
         }
     };
@@ -175,6 +174,7 @@ async fn confirm(
     host: &Host,
     mut recorded: mpsc::Receiver<(u64, IncomingEvent)>,
     source: Option<&Source<'_>>,
+    unconfirmed_max: usize,
 ) {
     let mut durable = host.ledger().durable();
     // The confirmations go on while the server is slow to answer a look.
@@ -188,9 +188,8 @@ async fn confirm(
         if batch.is_empty() && !is_review {
             return;
         }
-        if source.is_some() && !is_review && batch.len() < NOTE_AT_ONCE {
-            tokio::time::sleep(NOTE_AFTER).await;
-            batch.extend(std::iter::from_fn(|| recorded.try_recv().ok()));
+        if !is_review && let Some(source) = source {
+            gather(source, unconfirmed_max, &mut recorded, &mut batch).await;
         }
         let noted = match source {
             Some(source) if is_review => {
@@ -216,6 +215,26 @@ async fn confirm(
             {
                 event.confirm().await;
             }
+        }
+    }
+}
+
+/// Adds the messages of the next moment to `batch`, for as long as that holds up no other message.
+async fn gather(
+    source: &Source<'_>,
+    unconfirmed_max: usize,
+    recorded: &mut mpsc::Receiver<(u64, IncomingEvent)>,
+    batch: &mut Vec<(u64, IncomingEvent)>,
+) {
+    let (window, end) = (source.window(unconfirmed_max), Instant::now() + GATHER_MAX);
+    loop {
+        let bytes: usize = batch.iter().map(|(_, event)| event.bytes()).sum();
+        if !window.lets_wait(batch.len(), bytes, source.waiting()) {
+            return;
+        }
+        let more = timeout_at(end, recorded.recv_many(batch, UNCONFIRMED_MAX)).await;
+        if more.unwrap_or_default() == 0 {
+            return;
         }
     }
 }

@@ -4,6 +4,7 @@ mod answer;
 mod cloud_events;
 mod delayed;
 mod duty;
+mod gathering;
 mod incoming;
 mod message;
 mod order;

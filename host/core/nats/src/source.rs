@@ -1,6 +1,7 @@
 //! Keeps the position of a stream in the ledger's memory, and reports the messages that are gone.
 
 use super::duty::Duty;
+use super::gathering::Window;
 use super::message::{PRINCIPAL, submitter};
 use super::partitions;
 use manes_cluster::{
@@ -239,6 +240,18 @@ impl<'a> Source<'a> {
     /// Notes that a message has its place in the ledger, or needs none.
     pub(super) fn settle(&self, event: &IncomingEvent) {
         self.progress.lock().settle(event.sequence);
+    }
+
+    /// The number of delivered messages that are not settled.
+    pub(super) fn waiting(&self) -> usize {
+        self.progress.lock().waiting()
+    }
+
+    /// The tighter limits of the stream and of a consumer that allows `unconfirmed_max` messages.
+    pub(super) fn window(&self, unconfirmed_max: usize) -> Window {
+        let (messages, bytes) = self.survey.capacity();
+        let messages = messages.min(unconfirmed_max);
+        Window { messages, bytes }
     }
 
     /// Writes the position into the ledger. This must precede the confirmation of each message.

@@ -103,6 +103,12 @@ impl SourceProgress {
         self.open.remove(&sequence);
     }
 
+    /// The number of delivered messages that are not in the ledger yet.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
+        self.open.len()
+    }
+
     /// Learns what no delivery tells: which messages are gone, and which have other subjects. A consumer may lag behind its stream,
     /// so this judges only what the previous look has shown. Returns true if the stream has dropped the messages at `noted`.
     pub fn look(&mut self, now: StreamLook, noted: &SourcePosition) -> bool {

@@ -1,5 +1,6 @@
 //! Fetches the messages of a consumer over the [raw connection](crate::raw).
 
+use super::limit;
 use crate::nats::NatsServer;
 use crate::raw::{RawClient, RawMessage, RawSubscription};
 use crate::rivals::RIVAL;
@@ -31,6 +32,8 @@ pub(super) struct Deliveries {
     inbox: String,
     batch: usize,
     batch_bytes: usize,
+    /// The server stops delivering while this many messages are unconfirmed.
+    pub(super) unconfirmed_max: usize,
     /// The number of requests so far, and the messages that the last one may still get.
     requests: u64,
     missing: usize,
@@ -48,12 +51,6 @@ impl Deliveries {
         ledger: Option<Arc<NatsServer>>,
     ) -> Self {
         let inbox = main.new_inbox();
-        let limit = |limit: i64| {
-            usize::try_from(limit)
-                .ok()
-                .filter(|limit| *limit > 0)
-                .unwrap_or(usize::MAX)
-        };
         Self {
             subscription: client.subscribe(&format!("{inbox}.*")),
             subject: format!(
@@ -64,6 +61,7 @@ impl Deliveries {
             batch_bytes: BATCH_BYTES
                 .max(2 * main.server_info().max_payload)
                 .min(limit(consumer.config.max_bytes)),
+            unconfirmed_max: limit(consumer.config.max_ack_pending),
             ledger,
             client,
             inbox,

@@ -1,5 +1,6 @@
 //! Compares the position of a ledger with the stream and the consumer that it finds, and decides where to continue.
 
+use super::limit;
 use super::progress::{SourcePosition, SourceProgress, StreamLook};
 use crate::connect::failed;
 use crate::server::ServerError;
@@ -68,6 +69,17 @@ impl StreamSurvey {
     #[must_use]
     pub fn keeps_messages(&self) -> bool {
         self.retention() == RetentionPolicy::Limits
+    }
+
+    /// The numbers of messages and of bytes that may stay unconfirmed before the stream is full.
+    #[must_use]
+    pub fn capacity(&self) -> (usize, usize) {
+        let config = &self.info.config;
+        let messages = limit(config.max_messages).min(limit(config.max_messages_per_subject));
+        match self.keeps_messages() {
+            true => (usize::MAX, usize::MAX),
+            false => (messages, limit(config.max_bytes)),
+        }
     }
 
     /// True if each sequence number belongs to a message that is read.
