@@ -4,6 +4,7 @@
 //! event of the ledger is published on `manes.NAME.out.TOPIC`. Each direction has a stream of its own, so
 //! nothing is lost while no host leads. `user_server` does the same for the subjects and streams that a manifest names.
 
+mod held;
 mod moving;
 mod outgoing;
 mod progress;
@@ -32,9 +33,12 @@ use async_nats::jetstream::consumer::{
 use async_nats::jetstream::stream::{Config, DiscardPolicy, Info, RetentionPolicy, Stream};
 use async_nats::jetstream::{AckKind, Context, Message};
 use bytes::Bytes;
+use held::Held;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::{Instant, timeout_at};
 
 /// Time after which the server delivers a message again that no host has confirmed.
 const CONFIRM_MAX: Duration = Duration::from_secs(10);
@@ -54,8 +58,8 @@ pub struct IncomingEvents {
     context: Context,
     /// The part of a subject before the topic. A message on the user's own subject has none.
     prefix: Option<String>,
-    /// Messages that have waited for earlier ones, by their positions.
-    held: BTreeMap<u64, IncomingEvent>,
+    /// Messages that have waited for earlier ones.
+    held: Held<IncomingEvent>,
     /// True while the caller handles a message, which is until it asks for the next one.
     is_handling: bool,
 }
@@ -92,6 +96,8 @@ pub struct IncomingEvent {
     /// The names of the other headers that are missing there.
     pub skipped: Vec<String>,
     message: Message,
+    /// Its share of the bytes that its subscription may have in this process, in whichever queue it waits.
+    _room: Option<OwnedSemaphorePermit>,
 }
 
 impl IncomingEvents {
@@ -108,7 +114,7 @@ impl IncomingEvents {
             source: Source::Consumer(deliveries.into(), info.delivered.consumer_sequence),
             context: server.context().clone(),
             prefix: Some(server.subject("in.")),
-            held: BTreeMap::new(),
+            held: Held::new(),
             is_handling: false,
         })
     }
@@ -128,12 +134,26 @@ impl IncomingEvents {
     /// The server did not answer, or a message was lost on its way. Open the messages again.
     pub async fn next(&mut self) -> Result<IncomingEvent, ServerError> {
         self.is_handling = false;
-        let next = match self.held.pop_first() {
-            Some((_, held)) => Ok(held),
-            None => self.receive().await,
-        };
+        let next = self.next_in_order().await;
         self.is_handling = next.is_ok();
         next
+    }
+
+    async fn next_in_order(&mut self) -> Result<IncomingEvent, ServerError> {
+        let mut end = None;
+        loop {
+            if let Some(event) = self.held.pop() {
+                return Ok(event);
+            }
+            if !self.held.is_owed() {
+                return self.receive().await;
+            }
+            let patience = self.held.patience;
+            let until = *end.get_or_insert_with(|| Instant::now() + patience);
+            let event = timeout_at(until, self.receive()).await;
+            let event = event.map_err(|_| ServerError::new(MISSED))??;
+            self.held.insert(event.sequence, event.bytes(), event);
+        }
     }
 
     async fn receive(&mut self) -> Result<IncomingEvent, ServerError> {
@@ -141,7 +161,7 @@ impl IncomingEvents {
             message,
             unreadable,
             skipped,
-            ..
+            room,
         } = self.source.next().await?;
         let context = self.context.clone();
         let message = Message { message, context };
@@ -181,6 +201,7 @@ impl IncomingEvents {
             unreadable,
             skipped,
             message,
+            _room: room,
         })
     }
 }

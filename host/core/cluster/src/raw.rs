@@ -70,6 +70,7 @@ pub(crate) struct RawSubscription {
     client: RawClient,
     id: u64,
     pub(crate) messages: mpsc::Receiver<RawMessage>,
+    room: Arc<Semaphore>,
 }
 
 impl RawClient {
@@ -129,15 +130,16 @@ impl RawClient {
         let mut subscriptions = self.subscriptions.lock();
         subscriptions.last += 1;
         let id = subscriptions.last;
+        let room = Arc::new(Semaphore::new(self.waiting_bytes_max));
         if !subscriptions.has_ended {
-            let room = Arc::new(Semaphore::new(self.waiting_bytes_max));
-            subscriptions.by_id.insert(id, (sender, room));
+            subscriptions.by_id.insert(id, (sender, room.clone()));
             self.send(format!("SUB {subject} {id}\r\n"));
         }
         RawSubscription {
             client: self.clone(),
             id,
             messages,
+            room,
         }
     }
 
@@ -248,7 +250,12 @@ impl RawClient {
 
     async fn read(&self, mut reader: BufReader<impl AsyncRead + Unpin>) -> io::Result<()> {
         loop {
-            match timeout(SILENCE_MAX, Frame::read(&mut reader)).await?? {
+            match timeout(
+                SILENCE_MAX,
+                Frame::read(&mut reader, self.waiting_bytes_max),
+            )
+            .await??
+            {
                 Frame::Message(id, message) => {
                     let mut subscriptions = self.subscriptions.lock();
                     if let Some((sender, room)) = subscriptions.by_id.get(&id)
@@ -279,6 +286,13 @@ impl RawClient {
 }
 
 impl RawSubscription {
+    /// Waits until so many of its messages are dropped that further ones with this size in all fit.
+    pub(crate) async fn await_room(&self, bytes: usize) {
+        let bytes = bytes.min(self.client.waiting_bytes_max);
+        let wanted = u32::try_from(bytes).unwrap_or(u32::MAX);
+        drop(self.room.acquire_many(wanted).await);
+    }
+
     /// Accepts no further messages. Those that have arrived can still be received.
     pub(crate) fn close(&self) {
         if self
@@ -319,7 +333,7 @@ async fn greeted(
     if is_first {
         connection = encrypt(connection).await?;
     }
-    let Frame::Info(info) = Frame::read(&mut connection).await? else {
+    let Frame::Info(info) = Frame::read(&mut connection, 0).await? else {
         return Err(io::Error::other("the server has sent no greeting"));
     };
     if !is_first && (info.tls_required || login.requires_tls()) {
@@ -343,7 +357,7 @@ async fn log_in(connection: &mut Connection, login: &Login, info: &ServerInfo) -
         .await?;
     connection.flush().await?;
     loop {
-        match Frame::read(connection).await? {
+        match Frame::read(connection, 0).await? {
             Frame::Pong => return Ok(()),
             Frame::Error(error) => return Err(io::Error::other(error)),
             _ => {}

@@ -38,7 +38,7 @@ pub(super) struct Move {
     pub(super) home: u32,
 }
 
-/// Moves one message of each user at a time. The server limits the number of those that wait here, and keeps them if `moves` ends.
+/// Moves one message of each user at a time. Their subscription limits the bytes that wait here, and the server keeps them if `moves` ends.
 /// A message that is moved goes to `unconfirmed`, like one that has become an event.
 pub(super) async fn move_messages(
     shared: &SharedLedger,

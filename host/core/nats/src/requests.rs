@@ -12,11 +12,13 @@ use manes_runtime::host::clients;
 use manes_runtime::host::{Host, HostError, Submission, SubmissionReceipt};
 use manes_runtime::query;
 use std::sync::Arc;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::task::{JoinSet, spawn_blocking};
 
 /// Maximum number of requests that wait for their answers.
 const WAITING_MAX: usize = 1024;
+/// The size of the requests that wait until they are recorded.
+const UNRECORDED_BYTES_MAX: u32 = 64 << 20;
 /// The longest wait for the end of a flow. NATS does not tell the host when a client gives up.
 const WAIT_MS_MAX: u64 = 300_000;
 
@@ -28,6 +30,7 @@ pub async fn serve(
     mut stop: oneshot::Receiver<()>,
 ) {
     let (mut waiting, mut threads) = (JoinSet::new(), Order::default());
+    let room = Arc::new(Semaphore::new(UNRECORDED_BYTES_MAX as usize));
     let (own, mut deputy) = (partitions::own(&host), JoinSet::new());
     let (foreign, watched) = mpsc::channel(partitions::WATCHED_MAX);
     deputy.spawn(partitions::answer_for_absent(shared, own, watched));
@@ -62,7 +65,8 @@ pub async fn serve(
         }
         while waiting.try_join_next().is_some() {}
         let request = if waiting.len() < WAITING_MAX {
-            Request::read(request, event, &mut threads)
+            reserve(&room, &request)
+                .and_then(|room| Request::read(request, event, &mut threads, room))
         } else {
             let why = format!("{WAITING_MAX} requests wait for answers; repeat this one later");
             Err(ApiError::new(ErrorCode::Busy, why))
@@ -79,10 +83,30 @@ pub async fn serve(
     incoming.flush().await;
 }
 
+/// Takes the size of a request from `room`.
+fn reserve(
+    room: &Arc<Semaphore>,
+    request: &IncomingRequest,
+) -> Result<OwnedSemaphorePermit, ApiError> {
+    let headers = request.headers.iter();
+    let head: usize = headers.map(|(name, value)| name.len() + value.len()).sum();
+    let bytes = u32::try_from(request.topic.len() + head + request.data.len()).unwrap_or(u32::MAX);
+    // One that is larger still gets the refusal that names its size.
+    let taken = room
+        .clone()
+        .try_acquire_many_owned(bytes.min(UNRECORDED_BYTES_MAX));
+    taken.map_err(|_| {
+        let mib = UNRECORDED_BYTES_MAX >> 20;
+        let why = format!("{mib} MiB of requests wait to be recorded; repeat this one later");
+        ApiError::new(ErrorCode::Busy, why)
+    })
+}
+
 struct Request {
     submission: Submission,
     turn: Turn,
     wait_ms: u64,
+    room: OwnedSemaphorePermit,
 }
 
 impl Request {
@@ -90,6 +114,7 @@ impl Request {
         request: IncomingRequest,
         event: MessageEvent,
         threads: &mut Order,
+        room: OwnedSemaphorePermit,
     ) -> Result<Self, ApiError> {
         let IncomingRequest {
             topic,
@@ -121,11 +146,14 @@ impl Request {
             },
             turn: threads.join(event.thread),
             wait_ms: wait_ms.min(WAIT_MS_MAX),
+            room,
         })
     }
 
     async fn run(self, host: &Arc<Host>) -> Answer {
-        match submit(host, self.submission, self.turn).await {
+        let submitted = submit(host, self.submission, self.turn).await;
+        drop(self.room);
+        match submitted {
             Ok(receipt) => outcome(host, receipt, self.wait_ms)
                 .await
                 .unwrap_or_else(|error| Answer::open(&receipt, Some(error))),
@@ -167,4 +195,25 @@ async fn outcome(
     spawn_blocking(read)
         .await
         .map_err(|panic| ApiError::new(ErrorCode::Failed, panic.to_string()))?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_is_refused_while_too_many_bytes_wait() {
+        let room = Arc::new(Semaphore::new(15));
+        let request = IncomingRequest {
+            topic: "a".to_owned(),
+            headers: [("name".to_owned(), "b".to_owned())].into(),
+            data: "data".into(),
+            unreadable: None,
+            obstacle: None,
+        };
+        let first = reserve(&room, &request).unwrap();
+        assert_eq!(reserve(&room, &request).unwrap_err().code, ErrorCode::Busy);
+        drop(first);
+        assert!(reserve(&room, &request).is_ok());
+    }
 }

@@ -186,3 +186,25 @@ fn doctor_asks_no_source_for_its_start_whose_position_is_in_the_ledger() {
     let said = manes(&desk, "doctor").ok().stdout;
     assert!(said.contains("[nats.in.jobs] reaches its server"), "{said}");
 }
+
+#[test]
+fn a_takeover_keeps_the_order_of_more_messages_than_it_can_hold() {
+    let server = NatsServer::start("");
+    create(&server, &jobs());
+    let desk = desk(&server, SECTION);
+    desk.up().terminate();
+    store(&server, 1);
+    let (mut client, large) = (server.client(), format!("[]{}", " ".repeat(900_000)));
+    client.subscribe("answers");
+    for _ in 0..20 {
+        client.publish("a.do answers", &large);
+        assert!(client.next().1["seq"].is_u64());
+    }
+    // The last leader has received the first message, and has not confirmed it.
+    let name = consumer(&server)["name"].take();
+    let next = format!("$JS.API.CONSUMER.MSG.NEXT.JOBS.{}", name.as_str().unwrap());
+    server.client().request(&next, &json!({ "batch": 1 }));
+    let _up = desk.up();
+    // A message that overtook others would report them as lost, with one more flow.
+    assert_flows(&server, &desk, 21);
+}

@@ -1,6 +1,6 @@
 //! Fetches the messages of a consumer over the [raw connection](crate::raw).
 
-use super::limit;
+use super::{HEADERS_BYTES, limit};
 use crate::nats::NatsServer;
 use crate::raw::{RawClient, RawMessage, RawSubscription};
 use crate::rivals::RIVAL;
@@ -85,6 +85,10 @@ impl Deliveries {
                 return Err(ServerError::new(FORBIDDEN));
             }
             if self.missing == 0 {
+                // The messages stay on the server until this host has room for them, and for the end of the request.
+                self.subscription
+                    .await_room(self.batch_bytes + HEADERS_BYTES)
+                    .await;
                 (self.requests, self.missing) = (self.requests + 1, self.batch);
                 let request = json!({ "batch": self.batch, "max_bytes": self.batch_bytes, "expires": EXPIRES.as_nanos() });
                 self.client

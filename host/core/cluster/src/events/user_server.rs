@@ -1,5 +1,6 @@
 //! The user's own subjects and streams. The host adds a consumer to such a stream, and changes nothing else.
 
+use super::held::Held;
 use super::progress::SourcePosition;
 use super::pull::Deliveries;
 use super::survey::{StreamStart, StreamSurvey};
@@ -13,7 +14,6 @@ use async_nats::jetstream::stream::{RetentionPolicy, Stream};
 use futures_util::StreamExt as _;
 use manes_policy::topic::Pattern;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -134,7 +134,7 @@ impl UserServer {
             source,
             context: self.connected.context.clone(),
             prefix: None,
-            held: BTreeMap::new(),
+            held: Held::new(),
             is_handling: false,
         }
     }
@@ -269,13 +269,14 @@ impl UserServer {
         ));
         // The server repeats what the last leader has not confirmed only later, behind newer messages. A new consumer would begin in
         // order, but without the old one the stream could delete these messages.
-        let end = Instant::now() + consumer.config.ack_wait + ARRIVAL_MAX;
-        while events.held.range(..=delivered.stream_sequence).count() < consumer.num_ack_pending {
+        events.held.patience = consumer.config.ack_wait + ARRIVAL_MAX;
+        let end = Instant::now() + events.held.patience;
+        while events.held.count(delivered.stream_sequence) < consumer.num_ack_pending {
             let Ok(event) = timeout_at(end, events.receive()).await else {
                 break;
             };
             let event = event?;
-            events.held.insert(event.sequence, event);
+            events.held.insert(event.sequence, event.bytes(), event);
         }
         Ok(events)
     }

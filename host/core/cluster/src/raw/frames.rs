@@ -34,7 +34,7 @@ pub(crate) struct RawMessage {
     /// The names of all missing headers, in lower case.
     pub(crate) skipped: Vec<String>,
     /// Its share of the bytes that may wait in its subscription.
-    pub(crate) _room: Option<OwnedSemaphorePermit>,
+    pub(crate) room: Option<OwnedSemaphorePermit>,
 }
 
 fn malformed() -> io::Error {
@@ -42,7 +42,11 @@ fn malformed() -> io::Error {
 }
 
 impl Frame {
-    pub(super) async fn read(reader: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Self> {
+    /// Fails at a message above `bytes_max`, before it takes the memory.
+    pub(super) async fn read(
+        reader: &mut (impl AsyncBufRead + Unpin),
+        bytes_max: usize,
+    ) -> io::Result<Self> {
         let mut line = Vec::new();
         (&mut *reader)
             .take(LINE_BYTES_MAX)
@@ -81,6 +85,9 @@ impl Frame {
                 .ok_or_else(malformed)
         };
         let (head, total) = (number(head)? as usize, number(total)? as usize);
+        if total > bytes_max {
+            return Err(malformed());
+        }
         let mut content = vec![0; total + 2];
         reader.read_exact(&mut content).await?;
         content.truncate(total);
@@ -101,7 +108,7 @@ impl Frame {
             },
             unreadable: None,
             skipped: Vec::new(),
-            _room: None,
+            room: None,
         };
         raw.read_headers(&head);
         let id = from_utf8(id).ok().and_then(|id| id.parse().ok());
@@ -114,7 +121,7 @@ impl RawMessage {
     pub(super) fn within(self, room: &Arc<Semaphore>) -> Option<Self> {
         let bytes = u32::try_from(self.message.length).ok()?;
         Some(Self {
-            _room: Some(room.clone().try_acquire_many_owned(bytes).ok()?),
+            room: Some(room.clone().try_acquire_many_owned(bytes).ok()?),
             ..self
         })
     }
@@ -191,7 +198,7 @@ mod tests {
         ]
         .concat();
         let mut rest = &bytes[..];
-        let Frame::Message(7, raw) = Frame::read(&mut rest).await.unwrap() else {
+        let Frame::Message(7, raw) = Frame::read(&mut rest, 1024).await.unwrap() else {
             panic!("no message");
         };
         assert_eq!(raw.message.payload, "data");
@@ -206,6 +213,14 @@ mod tests {
         assert!(read(b"a", b"").await.within(&room).is_none());
         drop(first);
         assert!(read(b"a", b"").await.within(&room).is_some());
+    }
+
+    #[tokio::test]
+    async fn a_message_above_the_limit_is_not_read() {
+        for (bytes_max, fits) in [(3, false), (4, true)] {
+            let mut bytes = &b"MSG a 7 4\r\ndata\r\n"[..];
+            assert_eq!(Frame::read(&mut bytes, bytes_max).await.is_ok(), fits);
+        }
     }
 
     #[tokio::test]
