@@ -99,11 +99,8 @@ async fn move_one(
             Err(_) => return sequence,
         }
     }
-    // Nothing may wait after `settle`, because a delivery that is dropped as a repetition meanwhile would stay open.
-    if let Ok(place) = unconfirmed.reserve().await {
-        source.settle(&event);
-        place.send((records, event));
-    }
+    source.settle(&event);
+    drop(unconfirmed.send((records, event)).await);
     sequence
 }
 

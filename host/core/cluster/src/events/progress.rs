@@ -69,6 +69,8 @@ pub struct SourceProgress {
     is_exact: bool,
     /// The times of the delivered messages that are not in the ledger yet.
     open: BTreeMap<u64, u64>,
+    /// The sequence number of this connection's first delivery.
+    first: Option<u64>,
     /// The highest sequence number of this connection, with its time.
     newest: Option<(u64, u64)>,
     looked: Option<StreamLook>,
@@ -80,6 +82,7 @@ impl SourceProgress {
             position,
             is_exact,
             open: BTreeMap::new(),
+            first: None,
             newest: None,
             looked: None,
         }
@@ -93,7 +96,11 @@ impl SourceProgress {
         }
         position.end = position.end.max(sequence + 1);
         position.delivery = position.delivery.max(delivery);
-        self.open.insert(sequence, time_ns);
+        // A repetition can cross the confirmation of its message, which would then seem to have vanished.
+        let first = *self.first.get_or_insert(sequence);
+        if sequence < first || self.newest.is_none_or(|(newest, _)| sequence > newest) {
+            self.open.insert(sequence, time_ns);
+        }
         self.newest = self.newest.max(Some((sequence, time_ns)));
         sequence < position.reread_end
     }
@@ -199,6 +206,27 @@ mod tests {
         );
         progress.settle(2);
         assert_eq!((progress.position().next, progress.loss()), (4, None));
+    }
+
+    #[test]
+    fn the_repetition_of_a_confirmed_message_is_no_loss() {
+        let mut progress = progress(true);
+        for sequence in 1..3 {
+            progress.deliver(sequence, 10 * sequence, sequence);
+            progress.settle(sequence);
+        }
+        progress.deliver(1, 10, 3);
+        assert_eq!(progress.position().waiting, 0);
+        let look = StreamLook {
+            first: 3,
+            last: 2,
+            last_ns: 20,
+            is_drained: true,
+        };
+        for _ in 0..2 {
+            progress.look(look, &SourcePosition::default());
+        }
+        assert_eq!(progress.loss(), None);
     }
 
     #[test]
