@@ -10,6 +10,7 @@ use crate::Manifest;
 use crate::did_you_mean::suggest;
 use manes_engine::content::{own, snippet};
 use manes_engine::deploy::{DESCRIPTIONS_SETTING, READS_SETTING};
+use manes_engine::limits::EVENT_BYTES_MAX;
 use manes_policy::budget::Budget;
 use manes_policy::classifier::DEFAULT_MODEL;
 use manes_policy::grants::{Catalog, PEOPLE, Problem, ProblemKind, sum_problem};
@@ -202,6 +203,15 @@ impl Manifest {
                 let correction = "check its day and its month";
                 let never = problem(ProblemKind::Void, line, fault, correction);
                 found.push(("schedule", name, vec![never]));
+            }
+            let bytes = schedule.data.to_string().len();
+            if bytes > EVENT_BYTES_MAX {
+                let fault =
+                    format!("has {bytes} bytes, but an event has at most {EVENT_BYTES_MAX}");
+                let correction =
+                    "keep the data in a file that the agent may read, and send its name";
+                let large = problem(ProblemKind::Void, ("data", "data"), fault, correction);
+                found.push(("schedule", name, vec![large]));
             }
         }
         found

@@ -326,6 +326,14 @@ fn only_a_certainly_void_line_is_refused() {
             true,
         ),
         (
+            &format!(
+                "[schedule.x]\nat = '0 0 * * *'\ntopic = 'mail.received'\ndata = '{}'",
+                "x".repeat(1 << 20)
+            ),
+            "an event has at most",
+            true,
+        ),
+        (
             "restrict = ['shop/refund only if amount > 9 and amount < 1']",
             "no value meets",
             true,

@@ -53,6 +53,8 @@ struct Schedule {
     flows: Option<BTreeSet<FlowId>>,
     /// True while a due event waits for these flows.
     is_waiting: bool,
+    /// The last planned time that a downtime or a jump has skipped, until a dead letter says so.
+    skipped: Option<u64>,
 }
 
 impl Schedule {
@@ -69,8 +71,9 @@ impl Schedule {
         };
         let end = self.until.unwrap_or(now);
         let last = last_submitted(&self.submitter, &self.section, since, end, |_| Ok(false));
-        if let Some(last) = last.ok().filter(|last| *last > since) {
+        if let Ok((last, true)) = last {
             self.next = self.section.next(last);
+            self.skipped = Some(last);
         }
     }
 
@@ -147,24 +150,12 @@ pub async fn run(host: &Host) {
             let Some(time) = schedule.due(now) else {
                 continue;
             };
-            let submitted = match would_overlap(host, &manifest, schedule).await {
-                Ok(true) => continue,
-                Ok(false) => submit(host, schedule, time).await,
-                Err(error) => Err(error),
-            };
-            match submitted {
-                // The event of this time has other data, because the schedule was changed later.
-                Ok(()) | Err(HostError::Conflict { .. }) => {
-                    schedule.next = schedule.section.next(time);
-                    is_late |= schedule.next.is_some_and(|next| next <= now);
+            match take_turn(host, &manifest, schedule, time).await {
+                Ok(()) => {
+                    is_late |= schedule
+                        .next
+                        .is_some_and(|next| next != time && next <= now)
                 }
-                // No later try can succeed, so the event would hold back the edit that corrects it.
-                Err(error @ HostError::EventSize { .. }) if schedule.until.is_some() => {
-                    let name = &schedule.submitter;
-                    tracing::warn!(name, "the events before an edit are dropped: {error}");
-                    schedule.next = None;
-                }
-                Err(HostError::Memory(MemoryError::Forgotten)) => schedule.next = None,
                 Err(HostError::Stopped) => return,
                 Err(error) => {
                     let name = &schedule.submitter;
@@ -188,6 +179,59 @@ pub async fn run(host: &Host) {
             tokio::time::sleep(wait.min(longest)).await;
         }
     }
+}
+
+/// Submits the event of a planned time that has come, unless it has to wait for an earlier run.
+async fn take_turn(
+    host: &Host,
+    manifest: &Manifest,
+    schedule: &mut Schedule,
+    time: u64,
+) -> Result<(), HostError> {
+    if let Some(last) = schedule.skipped {
+        let reason = "it has missed too many during a downtime or a jump of the clock";
+        keep_skipped(host, &schedule.submitter, last, reason).await?;
+        schedule.skipped = None;
+    }
+    if would_overlap(host, manifest, schedule).await? {
+        return Ok(());
+    }
+    let submitted = submit(host, schedule, time).await;
+    schedule.next = match (submitted, schedule.until) {
+        // The event of this time has other data, because the schedule was changed later.
+        (Ok(()) | Err(HostError::Conflict { .. }), _) => schedule.section.next(time),
+        // No later try can succeed, so the event would hold back the edit that corrects it.
+        (Err(HostError::EventSize { bytes }), Some(until)) => {
+            let reason = format!("their data of {bytes} bytes was too large");
+            keep_skipped(host, &schedule.submitter, until, &reason).await?;
+            None
+        }
+        (Err(HostError::Memory(MemoryError::Forgotten)), _) => None,
+        (Err(error), _) => return Err(error),
+    };
+    Ok(())
+}
+
+/// Keeps one dead letter for the missed events up to a time. It contains nothing of the schedule's user.
+async fn keep_skipped(
+    host: &Host,
+    submitter: &str,
+    until_ns: u64,
+    reason: &str,
+) -> Result<(), HostError> {
+    let until = rfc3339(until_ns);
+    let why = format!(
+        "{submitter} has skipped its missed events up to {until}, because {reason}; `manes emit` submits one that you still need"
+    );
+    let letter = Submission {
+        submitter: submitter.to_owned(),
+        id: format!("skipped-{until}"),
+        topic: "skipped".to_owned(),
+        content: EventContent::json(serde_json::json!({ "until": until }).to_string()),
+    };
+    Box::pin(host.keep_message(letter, &why)).await?;
+    tracing::warn!("{why}; `manes dead` lists this loss");
+    Ok(())
 }
 
 /// Writes the schedules of the manifest into the memory, and reads all that have changed.
@@ -315,7 +359,8 @@ fn begin(
         Ok(!ledger.positions(&RecordQuery::Flow(key.flow()))?.is_empty())
     };
     let since = taken_over_ns(&entry.value).unwrap_or(entry.changed_ns);
-    let last = last_submitted(&submitter, &section, since, host.now_ns(), is_submitted)?;
+    let (last, is_skipped) =
+        last_submitted(&submitter, &section, since, host.now_ns(), is_submitted)?;
     Ok(Some(Schedule {
         version: (entry.version, entry.changed_ns),
         next: section.next(last),
@@ -323,6 +368,7 @@ fn begin(
         until: None,
         flows: None,
         is_waiting: false,
+        skipped: is_skipped.then_some(last),
         submitter,
         user,
         section,
@@ -330,14 +376,14 @@ fn begin(
 }
 
 /// The last planned time whose event is in the ledger. Without such an event, this is the beginning of the schedule, or the
-/// time before the last events that are submitted after a downtime.
+/// time before the last events that are submitted after a downtime. Only the latter is skipped, and comes with true.
 fn last_submitted(
     submitter: &str,
     section: &ScheduleSection,
     since: u64,
     now: u64,
     is_submitted: impl Fn(u64) -> Result<bool, LedgerError>,
-) -> Result<u64, LedgerError> {
+) -> Result<(u64, bool), LedgerError> {
     let is_own = !submitter.trim_start_matches("schedule/").contains('/');
     let missed = if is_own {
         MISSED_MAX
@@ -347,18 +393,14 @@ fn last_submitted(
     let mut time = now;
     for _ in 0..=missed {
         let Some(earlier) = section.previous(time).filter(|earlier| *earlier > since) else {
-            return Ok(since);
+            return Ok((since, false));
         };
         if is_submitted(earlier)? {
-            return Ok(earlier);
+            return Ok((earlier, false));
         }
         time = earlier;
     }
-    tracing::warn!(
-        "{submitter} has missed more than {missed} events; those up to {} are not submitted",
-        rfc3339(time)
-    );
-    Ok(time)
+    Ok((time, true))
 }
 
 /// True if the manifest forbids overlapping runs of this schedule, and one of its flows is open.
@@ -454,6 +496,7 @@ mod tests {
             until: None,
             flows: None,
             is_waiting: false,
+            skipped: None,
         };
         let mut all = BTreeMap::from([(String::new(), schedule)]);
         let mut jump = |from: u64, to: u64| {
@@ -463,6 +506,7 @@ mod tests {
         assert_eq!(jump(10, 70), (true, 11));
         assert_eq!(jump(70, 43_200), (true, 33_200));
         assert_eq!(jump(43_200, 12), (false, 13));
+        assert_eq!(all[""].skipped, Some(33_199 * MINUTE));
     }
 
     #[test]
@@ -471,7 +515,9 @@ mod tests {
         let section = toml::from_str("at = \"* * * * * *\"\ntopic = \"tick\"").expect("a schedule");
         let now = 1_000_000 * SECOND;
         for (submitter, events) in [("schedule/agent/tick", 100), ("schedule/tick", 10_000)] {
-            let last = last_submitted(submitter, &section, 0, now, |_| Ok(false)).expect("a time");
+            let (last, is_skipped) =
+                last_submitted(submitter, &section, 0, now, |_| Ok(false)).expect("a time");
+            assert!(is_skipped);
             // The event of the current second is not late.
             let missed = last / SECOND + 1..now / SECOND;
             assert_eq!(missed.count(), events);
