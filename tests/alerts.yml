@@ -27,6 +27,10 @@ tests:
       - { series: 'manes_problem{job="manes",instance="a",kind="partition"}', values: 1x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="incoming"}', values: 1x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="outgoing"}', values: 1x30 }
+      - { series: 'manes_problem{job="manes",instance="a",kind="schedule"}', values: 1x30 }
+      - { series: 'manes_problem{job="manes",instance="a",kind="retention"}', values: 1x30 }
+      - { series: 'manes_problem{job="manes",instance="a",kind="notify"}', values: 1x30 }
+      - { series: 'manes_problem{job="manes",instance="a",kind="traces"}', values: 1x30 }
       - { series: 'manes_section_backlog{job="manes",instance="a",section="nats.out.o"}', values: 1001x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="space"}', values: 1x30 }
       - { series: 'manes_problem{job="manes",instance="a",kind="erasure"}', values: 1x30 }
@@ -51,6 +55,7 @@ tests:
           - { labels: '{alertname="ManesLedgerStuck"}', value: 1 }
           - { labels: '{alertname="ManesWorkRefused"}', value: 3 }
           - { labels: '{alertname="ManesEventsStopped"}', value: 2 }
+          - { labels: '{alertname="ManesDutyStopped"}', value: 4 }
           - { labels: '{alertname="ManesSectionBacklog"}', value: 1 }
           - { labels: '{alertname="ManesIncomingBacklog"}', value: 1 }
           - { labels: '{alertname="ManesStandbyBehind"}', value: 1 }

@@ -56,6 +56,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not exchange {{ $labels.kind }} events with NATS; run `manes doctor`"
+      - alert: ManesDutyStopped
+        expr: manes_problem{kind=~"schedule|retention|notify|traces"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A duty of {{ $labels.instance }} has stopped ({{ $labels.kind }}); run `manes doctor`"
       - alert: ManesSectionBacklog
         expr: manes_section_backlog > 1000
         for: 5m

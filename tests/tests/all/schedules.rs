@@ -4,7 +4,13 @@
 //! each second, and a host that is killed twice.
 
 use crate::cli::cmd::{Cmd, until};
-use crate::cli::desk::{Desk, component};
+use crate::cli::desk::{Desk, Up, component};
+use crate::models::mock::{Mock, clerk};
+use crate::telemetry::metrics;
+use manes_runtime::host::schedules;
+use manes_runtime::query;
+use manes_tests::TestHost;
+use manes_tests::running::WAIT_TIMEOUT;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -174,4 +180,87 @@ fn a_schedule_without_overlap_waits_for_its_open_flow_also_after_a_restart() {
         (planned(&desk).len() >= 3).then_some(())
     });
     check_seconds(&desk);
+}
+
+/// Waits until the metrics and `manes doctor` agree on whether a schedule has a problem. Returns what the latter prints.
+fn shown(desk: &Desk, up: &Up, has_problem: bool) -> String {
+    let url = up.ready["metrics"].as_str().unwrap();
+    until("the metric", || {
+        let value = metrics(url)["manes_problem{kind=\"schedule\"}"];
+        (value == f64::from(u8::from(has_problem))).then_some(())
+    });
+    until("the finding", || {
+        let said = Cmd::manes(desk).arg("doctor").run().stdout;
+        (said.contains("[schedule.tick] has stopped") == has_problem).then_some(said)
+    })
+}
+
+#[test]
+fn a_schedule_whose_event_cannot_be_recorded_is_a_problem_until_it_is_removed() {
+    let agent = crate::shared::manifest("limits = { queue_max = 1 }\n");
+    let desk = Desk::new(&format!(
+        "{agent}[schedule.tick]\nat = '* * * * * *'\ntopic = 'a.do'\ndata = []"
+    ));
+    Cmd::manes(&desk).args(["run", "a.do", "[]"]).ok();
+    Cmd::manes(&desk).args(["pause", "a"]).ok();
+    let up = desk.up_with(&["--metrics", "127.0.0.1:0"]);
+    let said = shown(&desk, &up, true);
+    assert!(said.contains("cannot be recorded"), "{said}");
+    desk.write_manifest(&agent);
+    Cmd::manes(&desk).arg("apply").ok();
+    shown(&desk, &up, false);
+}
+
+#[test]
+fn a_schedule_whose_run_waits_for_a_person_is_a_problem() {
+    let (model, shop) = (
+        Mock::calling("shop__refund", r#"{"amount":49}"#),
+        Mock::obliging(&["refund"]),
+    );
+    let desk = clerk(&[
+        "tools = ['shop/refund ask']",
+        &model.section(""),
+        &shop.server("shop"),
+        "[schedule.tick]\nat = '* * * * * *'\noverlap = false\ntopic = 'clerk'\ndata = 'refund'",
+    ]);
+    let up = desk.up_with(&["--metrics", "127.0.0.1:0"]);
+    let said = shown(&desk, &up, true);
+    assert!(said.contains("which waits for a person"), "{said}");
+}
+
+/// To a schedule, a beginning long ago looks like a jump ahead, and one in the future like a jump back.
+#[tokio::test]
+async fn skipped_events_are_one_dead_letter_and_a_silent_schedule_is_a_problem()
+-> anyhow::Result<()> {
+    let running = TestHost::script().start_memory().await?;
+    let host = &running.host;
+    for (name, since_ns) in [("old", 0), ("early", 4_000_000_000_000_000_000_u64)] {
+        let schedule = serde_json::json!({
+            "name": name, "at": "0 0 * * *", "topic": "a.do", "data": "[]", "since_ns": since_ns
+        });
+        let key = format!("schedules/a/{name}");
+        host.write_memory(key, Some(schedule.to_string()), None, "a")
+            .await?;
+    }
+    let reported = async {
+        while host.sections().all().is_empty() || query::dead(host.ledger()).unwrap().is_empty() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::select! {
+        () = Box::pin(schedules::run(host)) => panic!("the host has failed"),
+        waited = tokio::time::timeout(WAIT_TIMEOUT, reported) => waited?,
+    }
+    let letters = query::dead(host.ledger())?;
+    assert_eq!(letters.len(), 1);
+    assert!(
+        letters[0].message.contains("schedule/a/old has skipped"),
+        "{letters:?}"
+    );
+    let problem = host.sections().all().remove(0).problem.unwrap();
+    assert!(
+        problem.contains("schedule/a/early: the clock has gone back"),
+        "{problem}"
+    );
+    Ok(())
 }

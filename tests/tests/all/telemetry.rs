@@ -315,7 +315,6 @@ fn metrics_count_attempts_calls_denials_and_tokens() {
             &"manes_dead_letters_total",
             &"manes_incoming_messages",
             &"manes_partition_info",
-            &"manes_problem",
             &"manes_section_backlog",
             &"manes_standby_lag_messages",
             &"manes_waiting",

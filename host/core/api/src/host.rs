@@ -26,20 +26,28 @@ pub struct HostView {
     /// True while it cannot write its ledger, for example because the disk is full.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stuck: bool,
-    /// The sections of `[nats]` that it runs.
+    /// The sections of `[nats]` that it runs, and its other duties that have a problem.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sections: Vec<SectionView>,
 }
 
-/// A section of `[nats]` in a running host.
+/// A section of `[nats]` or another duty of a running host.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct SectionView {
-    /// Its name in the manifest, such as `nats.out.reviews`.
+    /// Its name, such as `nats.out.reviews`, `schedule.report` or `retain`.
     pub name: String,
-    /// The reason why it exchanges no events.
+    /// The reason why it has stopped.
     pub problem: Option<String>,
     /// Number of messages that wait in its stream, or of events that it has not published. `None` if that is unknown.
     pub backlog: Option<u64>,
+}
+
+impl SectionView {
+    /// The first part of its name.
+    #[must_use]
+    pub fn kind(&self) -> &str {
+        self.name.split('.').next().unwrap_or_default()
+    }
 }
 
 const fn undivided() -> u32 {

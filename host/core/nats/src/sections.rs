@@ -190,6 +190,7 @@ pub async fn exchange(
         }
         if let Some(shared) = shared {
             let all = host.sections().all().into_iter();
+            let all = all.filter(|section| section.kind() == "nats");
             let all = Vec::from_iter(all.filter_map(|section| section.problem));
             shared.set_problem(Problem::Subjects, (!all.is_empty()).then(|| all.join("; ")));
         }

@@ -100,7 +100,15 @@ pub async fn run(host: Arc<Host>, address: Option<String>) {
         while Arc::ptr_eq(&manifest, &host.manifest()) {
             sleep(CHECK_INTERVAL).await;
         }
+        tasks.shutdown().await;
+        for group in manifest.notify.keys() {
+            host.sections().remove(&label(group));
+        }
     }
+}
+
+fn label(group: &str) -> String {
+    format!("notify.{group}")
 }
 
 struct Notifier {
@@ -116,7 +124,13 @@ impl Notifier {
         // The record of the last refused question, and the number of its refusals.
         let mut refusals = (0, 0);
         loop {
-            match self.deliver_next(&mut done, &mut refusals).await {
+            let delivered = self.deliver_next(&mut done, &mut refusals).await;
+            let problem = delivered
+                .as_ref()
+                .err()
+                .map(|(why, _)| format!("cannot notify the group: {why}"));
+            self.host.sections().report(&label(&self.group), problem);
+            match delivered {
                 Ok(true) => pause = FIRST_PAUSE,
                 Ok(false) => watch.woken().await,
                 Err((why, wait)) => {

@@ -12,9 +12,20 @@ use prometheus_client::encoding::text;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+/// The first part of a duty's name, and the kind of its problem.
+const DUTIES: [(&str, &str); 7] = [
+    ("nats", "subjects"),
+    ("notify", "notify"),
+    ("retain", "retention"),
+    ("retain_threads", "retention"),
+    ("schedule", "schedule"),
+    ("traces", "traces"),
+    ("verification", "verification"),
+];
 
 /// What a host knows of the ledger that it shares with others.
 #[derive(Debug)]
@@ -44,14 +55,6 @@ impl std::fmt::Debug for MetricsPage {
 
 impl SharedState {
     fn register(self, registry: &mut Registry) {
-        let problems = Family::<[(&str, &str); 1], Gauge>::default();
-        for (kind, is_present) in self.problems {
-            problems
-                .get_or_create(&[("kind", kind)])
-                .set(is_present.into());
-        }
-        let help = "1 while this host has a problem of this kind; `manes hosts` describes it";
-        registry.register("manes_problem", help, problems);
         let partition = Family::<[(&str, u32); 1], Gauge>::default();
         partition
             .get_or_create(&[("partition", self.partition)])
@@ -84,20 +87,36 @@ impl SharedState {
     }
 }
 
-/// Adds the sections of `[nats]`. The state of a shared ledger already has their problem.
-fn register_sections(host: &Host, is_shared: bool, registry: &mut Registry) {
+/// Adds the problems that the leader finds in itself to those of a shared ledger.
+fn register_problems(leader: Option<&Host>, shared: Option<&SharedState>, registry: &mut Registry) {
+    let mut all: BTreeMap<&'static str, bool> = BTreeMap::new();
+    if let Some(shared) = shared {
+        all.extend(shared.problems.iter().copied());
+    }
+    if let Some(host) = leader {
+        let sections = host.sections().all();
+        for (duty, kind) in DUTIES {
+            let mut own = sections.iter().filter(|section| section.kind() == duty);
+            *all.entry(kind).or_default() |= own.any(|section| section.problem.is_some());
+        }
+        all.entry("erasure")
+            .or_insert_with(|| host.has_unfinished_erasure());
+    }
+    let problems = Family::<[(&str, &str); 1], Gauge>::default();
+    for (kind, is_present) in all {
+        problems
+            .get_or_create(&[("kind", kind)])
+            .set(is_present.into());
+    }
+    let help = "1 while this host has a problem of this kind; `manes doctor` describes it";
+    registry.register("manes_problem", help, problems);
+}
+
+/// Adds the backlogs of the sections of `[nats]`.
+fn register_sections(host: &Host, registry: &mut Registry) {
     let sections = host.sections().all();
     if sections.is_empty() {
         return;
-    }
-    if !is_shared {
-        let has_problem = sections.iter().any(|section| section.problem.is_some());
-        let problems = Family::<[(&str, &str); 1], Gauge>::default();
-        problems
-            .get_or_create(&[("kind", "subjects")])
-            .set(has_problem.into());
-        let help = "1 while this host has a problem of this kind; `manes doctor` describes it";
-        registry.register("manes_problem", help, problems);
     }
     let backlogs = Family::<[(&str, String); 1], Gauge>::default();
     for section in sections {
@@ -155,11 +174,14 @@ impl MetricsPage {
             );
         }
         let shared = self.shared.lock().clone();
-        if let Some(metrics) = &of_leader {
-            register_sections(metrics.host(), shared.is_some(), &mut own);
+        let shared = shared.map(|state| state());
+        let leader = of_leader.as_deref().map(Metrics::host);
+        register_problems(leader, shared.as_ref(), &mut own);
+        if let Some(host) = leader {
+            register_sections(host, &mut own);
         }
         if let Some(state) = shared {
-            state().register(&mut own);
+            state.register(&mut own);
         }
         // Writing into a String cannot fail.
         let mut page = String::new();

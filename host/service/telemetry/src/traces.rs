@@ -5,6 +5,7 @@ use crate::spans;
 use manes_format::ids::{Digest, FlowId};
 use manes_format::record::RecordKind;
 use manes_ledger::{Entry, Ledger, LedgerError};
+use manes_runtime::host::{Host, SectionStates};
 use manes_runtime::query;
 use opentelemetry::Key;
 use opentelemetry_otlp::{
@@ -20,6 +21,8 @@ use thiserror::Error;
 
 /// The path of a collector for traces.
 const PATH: &str = "/v1/traces";
+/// The name under which the host lists a problem.
+const DUTY: &str = "traces";
 /// Number of spans in one request.
 const BATCH: usize = 512;
 /// Time limit for one request.
@@ -75,18 +78,21 @@ impl TraceExporter {
 
     /// Sends the spans of the records after this call until the ledger is closed. If the collector does not answer, new
     /// records wait in the ledger for about a minute.
-    pub fn follow(self, ledger: Arc<dyn Ledger>) -> impl Future<Output = ()> + Send + 'static {
-        let records = RecordFollower::new(ledger.clone());
-        async move { self.send_all(records, ledger).await }
+    pub fn follow(self, host: Arc<Host>) -> impl Future<Output = ()> + Send + 'static {
+        let records = RecordFollower::new(host.ledger().clone());
+        async move { self.send_all(records, &host).await }
     }
 
-    async fn send_all(&self, mut records: RecordFollower, ledger: Arc<dyn Ledger>) {
+    async fn send_all(&self, mut records: RecordFollower, host: &Host) {
+        let (ledger, states) = (host.ledger(), host.sections());
         loop {
             let entries = match records.next().await {
                 Ok(Some(entries)) => entries,
                 Ok(None) => return,
                 Err(error) => {
-                    tracing::warn!("no more traces are sent: {error}");
+                    let why = format!("no more traces are sent: {error}; restart the host");
+                    tracing::warn!("{why}");
+                    states.report(DUTY, Some(why));
                     return;
                 }
             };
@@ -100,24 +106,27 @@ impl TraceExporter {
                     Err(_stopping) => return,
                 }
                 if spans.len() >= BATCH {
-                    self.send(std::mem::take(&mut spans)).await;
+                    self.send(std::mem::take(&mut spans), states).await;
                 }
             }
-            self.send(spans).await;
+            self.send(spans, states).await;
         }
     }
 
     /// Sends spans. Repeats a failed request, and drops its spans after the last repetition.
-    async fn send(&self, spans: Vec<SpanData>) {
+    async fn send(&self, spans: Vec<SpanData>, states: &SectionStates) {
         'batches: for batch in spans.chunks(BATCH) {
             for retry in 0..RETRIES {
                 let Err(error) = self.exporter.export(batch.to_vec()).await else {
+                    states.remove(DUTY);
                     continue 'batches;
                 };
                 tracing::warn!("cannot send traces to {}: {error}", self.url);
                 tokio::time::sleep(RETRY * (1 << retry)).await;
             }
             tracing::warn!("dropped {} spans", batch.len());
+            let why = "the collector has not taken the latest spans; the log gives the reason";
+            states.report(DUTY, Some(why.to_owned()));
         }
     }
 }

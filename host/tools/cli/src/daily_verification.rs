@@ -12,6 +12,7 @@ use anyhow::Context as _;
 use manes_cluster::Loss;
 use manes_format::ids::LedgerId;
 use manes_ledger::LedgerReader;
+use manes_runtime::host::Host;
 use rustix::process::{Pid, setpriority_process};
 use std::convert::Infallible;
 use std::io::Read as _;
@@ -27,7 +28,9 @@ const AFTER_FAILURE: Duration = Duration::from_secs(60 * 60);
 const NICE: i32 = 19;
 
 /// Verifies the ledger once a day, and never returns.
-pub(crate) async fn daily(global: &Global, ledger: LedgerId) -> Infallible {
+pub(crate) async fn daily(global: &Global, host: &Host) -> Infallible {
+    let ledger = host.ledger().id();
+    let report = |problem| host.sections().report("verification", problem);
     let mut is_first = true;
     loop {
         let pause = match LastAudit::last(&ledger) {
@@ -40,16 +43,22 @@ pub(crate) async fn daily(global: &Global, ledger: LedgerId) -> Infallible {
         tokio::time::sleep(pause).await;
         match verify(global, &ledger).await {
             Ok(LastAudit { good: true, .. }) => {
-                tracing::info!("the daily verification of the ledger succeeded")
+                report(None);
+                tracing::info!("the daily verification of the ledger succeeded");
             }
             Ok(LastAudit { said, .. }) => {
-                tracing::error!("the daily verification of the ledger failed: {said}")
+                tracing::error!("the daily verification of the ledger failed: {said}");
+                report(Some(
+                    "the daily verification has failed; run `manes verify`".to_owned(),
+                ));
             }
             Err(error) => {
-                tracing::warn!(
+                let why = format!(
                     "cannot run the daily verification of the ledger: {error:#}; run `manes verify` yourself"
                 );
-                tokio::time::sleep(EVERY).await;
+                tracing::warn!("{why}");
+                report(Some(why));
+                tokio::time::sleep(AFTER_FAILURE).await;
             }
         }
     }

@@ -77,7 +77,7 @@ impl Observers {
             page.show(&metrics);
         }
         if let Some(traces) = self.traces {
-            tasks.push(tokio::spawn(traces.follow(host.ledger().clone())));
+            tasks.push(tokio::spawn(traces.follow(host.clone())));
         }
         (tasks, listeners)
     }

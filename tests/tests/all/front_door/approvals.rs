@@ -164,6 +164,10 @@ fn a_group_is_notified_through_failures_and_a_kill() {
     until("the delivery is repeated", || {
         (slack.requests().len() >= 2).then_some(())
     });
+    until("the finding", || {
+        let said = manes(&desk, "doctor").run().stdout;
+        said.contains("[notify.leads] has stopped").then_some(())
+    });
     up.kill();
     let failed = slack.requests().len();
     works.store(true, Ordering::SeqCst);

@@ -42,6 +42,13 @@ impl Retained {
         }
     }
 
+    const fn key(self) -> &'static str {
+        match self {
+            Self::Flows => "retain",
+            Self::Threads => "retain_threads",
+        }
+    }
+
     async fn erase(
         self,
         host: &Host,
@@ -83,7 +90,10 @@ pub async fn run(host: Arc<Host>, folder: PathBuf) {
 
 async fn finish_erasures(host: &Arc<Host>) {
     let mut pause = STANDSTILL;
-    while !succeeds(host, async |host| host.finish_erasures().await).await {
+    while failure(host, async |host| host.finish_erasures().await)
+        .await
+        .is_some()
+    {
         back_off(&mut pause).await;
     }
 }
@@ -158,11 +168,15 @@ async fn repeat(retained: Retained, host: &Arc<Host>, folder: &Path, turn: &Mute
             let folder = folder.to_owned();
             // An earlier host may have stopped between the two parts of a compaction.
             let may_be_unfinished = has_failed || longest == SOON;
-            has_failed = !succeeds(host, async move |host| {
+            let problem = failure(host, async move |host| {
                 retained.erase(&host, &folder, age, may_be_unfinished).await
             })
             .await;
+            has_failed = problem.is_some();
+            host.sections().report(retained.key(), problem);
             (last, longest) = (Instant::now(), INTERVAL_MAX);
+        } else {
+            host.sections().remove(retained.key());
         }
     }
 }
@@ -206,15 +220,20 @@ async fn erase_older(ledger: &Arc<dyn Ledger>, before_ns: u64) -> Result<u64, Me
     }
 }
 
-/// Runs `work` on a thread that may block, and logs its failure.
-async fn succeeds(
+/// Runs `work` on a thread that may block. Logs and returns the reason of its failure.
+async fn failure(
     host: &Arc<Host>,
     work: impl AsyncFnOnce(Arc<Host>) -> Result<(), HostError> + Send + 'static,
-) -> bool {
+) -> Option<String> {
     let host = host.clone();
     let result = tokio::task::spawn_blocking(move || Handle::current().block_on(work(host))).await;
-    if let Ok(Err(error)) = &result {
-        tracing::error!("{error}; the host tries again to erase old content");
+    match result {
+        Ok(Ok(())) => None,
+        Ok(Err(error)) => {
+            let why = format!("{error}; the host tries again to erase old content");
+            tracing::error!("{why}");
+            Some(why)
+        }
+        Err(interrupted) => Some(interrupted.to_string()),
     }
-    matches!(result, Ok(Ok(())))
 }

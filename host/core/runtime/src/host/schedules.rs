@@ -4,6 +4,8 @@
 //! manifest needs no other state. The planned time of an event is a part of its key. So an event happens once, even if two
 //! hosts submit it, and a host finds the last submitted event in the ledger. After a downtime, it submits the missing ones.
 
+mod problems;
+
 use crate::builtin::schedules::{read, taken_over_ns, write};
 use crate::host::{Host, HostError, Submission, event_key};
 use crate::manifest::{Manifest, ScheduleSection};
@@ -14,6 +16,7 @@ use manes_engine::content::time::rfc3339;
 use manes_format::ids::{FlowId, hex};
 use manes_ledger::{LedgerError, RecordQuery};
 use manes_memory::{MemoryEntry, MemoryError, SCHEDULES, User};
+use problems::{Condition, Problems};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,6 +58,7 @@ struct Schedule {
     is_waiting: bool,
     /// The last planned time that a downtime or a jump has skipped, until a dead letter says so.
     skipped: Option<u64>,
+    condition: Condition,
 }
 
 impl Schedule {
@@ -129,17 +133,22 @@ pub async fn run(host: &Host) {
     let mut known: Option<(Arc<Manifest>, u64)> = None;
     let mut before = None;
     let mut is_paced = false;
+    let mut problems = Problems::default();
     while !host.has_failed() {
         let manifest = host.manifest();
         let changes = host.memory().schedule_changes();
         let is_current = known
             .as_ref()
             .is_some_and(|(last, count)| Arc::ptr_eq(last, &manifest) && *count == changes);
+        let mut unread = None;
         if !is_current || schedules.values().any(Schedule::is_finished) {
             match load(host, &manifest, &mut schedules).await {
                 Ok(()) => known = Some((manifest.clone(), changes)),
                 Err(HostError::Stopped) => return,
-                Err(error) => tracing::warn!("cannot read the schedules yet: {error}"),
+                Err(error) => {
+                    let why = unread.insert(format!("cannot read the schedules yet: {error}"));
+                    tracing::warn!("{why}");
+                }
             }
         }
         let now = host.now_ns();
@@ -147,6 +156,7 @@ pub async fn run(host: &Host) {
         let mut is_late = false;
         // Each schedule gets one turn, so that a long backlog does not delay the others.
         for schedule in schedules.values_mut() {
+            schedule.condition.failure = None;
             let Some(time) = schedule.due(now) else {
                 continue;
             };
@@ -160,9 +170,11 @@ pub async fn run(host: &Host) {
                 Err(error) => {
                     let name = &schedule.submitter;
                     tracing::warn!(name, "cannot submit an event yet: {error}");
+                    schedule.condition.failure = Some(error.to_string());
                 }
             }
         }
+        problems.report(host, &mut schedules, unread, now);
         is_paced &= schedules.values().any(|one| one.due(now).is_some());
         if is_late && is_paced {
             tokio::time::sleep(PACE).await;
@@ -348,16 +360,7 @@ fn begin(
     let Ok(section) = read(&entry.value) else {
         return Ok(None);
     };
-    let ledger = host.ledger();
-    let is_submitted = |time| {
-        let key = event_key(
-            &ledger.id(),
-            &submitter,
-            user.as_ref().map(User::id),
-            &rfc3339(time),
-        );
-        Ok(!ledger.positions(&RecordQuery::Flow(key.flow()))?.is_empty())
-    };
+    let is_submitted = |time| has_event(host, &submitter, user.as_ref(), time);
     let since = taken_over_ns(&entry.value).unwrap_or(entry.changed_ns);
     let (last, is_skipped) =
         last_submitted(&submitter, &section, since, host.now_ns(), is_submitted)?;
@@ -369,10 +372,23 @@ fn begin(
         flows: None,
         is_waiting: false,
         skipped: is_skipped.then_some(last),
+        condition: Condition::default(),
         submitter,
         user,
         section,
     }))
+}
+
+/// True if the ledger has the event of this planned time.
+fn has_event(
+    host: &Host,
+    submitter: &str,
+    user: Option<&User>,
+    time: u64,
+) -> Result<bool, LedgerError> {
+    let ledger = host.ledger();
+    let key = event_key(&ledger.id(), submitter, user.map(User::id), &rfc3339(time));
+    Ok(!ledger.positions(&RecordQuery::Flow(key.flow()))?.is_empty())
 }
 
 /// The last planned time whose event is in the ledger. Without such an event, this is the beginning of the schedule, or the
@@ -497,6 +513,7 @@ mod tests {
             flows: None,
             is_waiting: false,
             skipped: None,
+            condition: Condition::default(),
         };
         let mut all = BTreeMap::from([(String::new(), schedule)]);
         let mut jump = |from: u64, to: u64| {

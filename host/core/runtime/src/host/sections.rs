@@ -1,4 +1,4 @@
-//! The state of the sections of `[nats]`, for the metrics and for `manes doctor`.
+//! The state of the sections of `[nats]`, and the problems of other background duties, for the metrics and for `manes doctor`.
 
 use super::{Host, HostError};
 use crate::manifest::{Manifest, NatsInput};
@@ -24,6 +24,14 @@ impl SectionStates {
             name: name.to_owned(),
             ..SectionView::default()
         }));
+    }
+
+    /// Sets or clears the problem of a duty that is listed only while it has one.
+    pub fn report(&self, name: &str, problem: Option<String>) {
+        match problem {
+            Some(_) => self.change(name, |state| state.problem = problem),
+            None => self.remove(name),
+        }
     }
 
     /// Forgets a section that has ended.

@@ -73,8 +73,10 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
     let mut findings = vec![home(), manifest(global)];
     // The check of the host reports a server that does not answer.
     for part in service::parts(global).unwrap_or_else(|_| vec![global.clone()]) {
+        let sections = Box::pin(running_sections(&part)).await;
         for mut check in [ledger(&part), host(&part).await]
             .into_iter()
+            .chain(sections)
             .chain(shared_ledger(&part))
             .chain(witnesses(&part))
         {
@@ -92,7 +94,6 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         .chain(Box::pin(models(global)).await)
         .chain(capabilities(global).unwrap_or_default())
         .chain(Box::pin(nats(global)).await)
-        .chain(Box::pin(running_sections(global)).await)
         .chain(rules(global).await)
         .chain(upgrade::checks(global));
     let findings: Vec<DoctorCheck> = findings.collect();
@@ -372,7 +373,7 @@ async fn nats(global: &Global) -> Vec<DoctorCheck> {
     tried.into_iter().map(check).collect()
 }
 
-/// What the running host says about its sections of `[nats]`.
+/// What the running host says about its sections of `[nats]` and its other duties.
 async fn running_sections(global: &Global) -> Vec<DoctorCheck> {
     // Another check reports a host that does not answer.
     let Ok(Some((_, host))) = HostClient::find(global).await else {
@@ -383,13 +384,17 @@ async fn running_sections(global: &Global) -> Vec<DoctorCheck> {
             .backlog
             .map(|count| format!(", with a backlog of {count}"));
         let backlog = backlog.unwrap_or_default();
+        let what = match section.kind() {
+            "nats" => NATS,
+            _ => "running host",
+        };
         match section.problem {
             Some(why) => DoctorCheck::bad(
-                NATS,
+                what,
                 format!("[{}] has stopped{backlog}: {why}", section.name),
                 "remove the cause; the running host then continues by itself",
             ),
-            None => DoctorCheck::good(NATS, format!("[{}] is running{backlog}", section.name)),
+            None => DoctorCheck::good(what, format!("[{}] is running{backlog}", section.name)),
         }
     };
     host.sections.into_iter().map(check).collect()

@@ -244,7 +244,7 @@ async fn background_work(
         never = scheduled => never,
         never = watched => never,
         never = exchanged => never,
-        never = daily_verification::daily(global, host.ledger().id()) => never,
+        never = daily_verification::daily(global, host) => never,
     }
 }
 
