@@ -10,6 +10,9 @@ tests:
       - { series: 'manes_problem{job="manes",instance="a",kind="erasure"}', values: 1x9 0x20 }
       - { series: 'manes_incoming_messages{job="manes",instance="a"}', values: 5x30 }
       - { series: 'manes_events_total{job="manes",instance="a"}', values: 0+100x30 }
+      - { series: 'manes_queued_events{job="manes",instance="a",agent="clerk"}', values: 3x30 }
+      - { series: 'manes_agent_ready{job="manes",instance="a",agent="clerk"}', values: 1x30 }
+      - { series: 'manes_open_decisions{job="manes",instance="a",agent="clerk"}', values: 1x9 0x20 }
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m, exp_samples: [] }
   - name: each state raises its alert
@@ -42,6 +45,9 @@ tests:
       - { series: 'manes_events_total{job="manes",instance="a"}', values: 7x30 }
       - { series: 'manes_standby_lag_messages{job="manes",instance="b"}', values: 2000x30 }
       - { series: 'manes_open_dead_letters{job="manes",instance="a"}', values: 1x30 }
+      - { series: 'manes_queued_events{job="manes",instance="a",agent="clerk"}', values: 3x30 }
+      - { series: 'manes_agent_ready{job="manes",instance="a",agent="clerk"}', values: 0x30 }
+      - { series: 'manes_open_decisions{job="manes",instance="a",agent="clerk"}', values: 1x30 }
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 20m
@@ -62,3 +68,5 @@ tests:
           - { labels: '{alertname="ManesStreamLimit"}', value: 1 }
           - { labels: '{alertname="ManesErasureUnfinished"}', value: 1 }
           - { labels: '{alertname="ManesDeadLetters"}', value: 1 }
+          - { labels: '{alertname="ManesAgentWaits"}', value: 1 }
+          - { labels: '{alertname="ManesQuestions"}', value: 1 }

@@ -98,3 +98,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} dead letters of {{ $labels.job }} wait for a person; run `manes dead`"
+      - alert: ManesAgentWaits
+        expr: manes_queued_events > 0 and manes_agent_ready == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} events wait for {{ $labels.agent }}, which is paused or held; run `manes agents`"
+      - alert: ManesQuestions
+        expr: manes_open_decisions > 0
+        for: 15m
+        labels: { severity: info }
+        annotations:
+          summary: "{{ $labels.agent }} of {{ $labels.job }} waits for a person; run `manes answer`"

@@ -206,6 +206,7 @@ fn a_schedule_whose_event_cannot_be_recorded_is_a_problem_until_it_is_removed() 
     let up = desk.up_with(&["--metrics", "127.0.0.1:0"]);
     let said = shown(&desk, &up, true);
     assert!(said.contains("cannot be recorded"), "{said}");
+    assert!(said.contains("a is paused, with"), "{said}");
     desk.write_manifest(&agent);
     Cmd::manes(&desk).arg("apply").ok();
     shown(&desk, &up, false);
@@ -226,6 +227,10 @@ fn a_schedule_whose_run_waits_for_a_person_is_a_problem() {
     let up = desk.up_with(&["--metrics", "127.0.0.1:0"]);
     let said = shown(&desk, &up, true);
     assert!(said.contains("which waits for a person"), "{said}");
+    until("the warning", || {
+        let said = Cmd::manes(&desk).arg("doctor").run().stdout;
+        said.contains("1 open question").then_some(())
+    });
 }
 
 /// To a schedule, a beginning long ago looks like a jump ahead, and one in the future like a jump back.

@@ -1,5 +1,6 @@
 //! `manes doctor`: checks this machine and its setup, and shows how to fix problems.
 
+mod open_work;
 mod upgrade;
 
 use crate::args::Global;
@@ -27,7 +28,15 @@ const CAPABILITIES: &str = "capabilities";
 const NATS: &str = "nats";
 const WITNESS: &str = "witness";
 /// The checks whose open findings are warnings.
-const WARNING: [&str; 6] = [RULES, MODELS, CAPABILITIES, NATS, WITNESS, upgrade::BEFORE];
+const WARNING: [&str; 7] = [
+    RULES,
+    MODELS,
+    CAPABILITIES,
+    NATS,
+    WITNESS,
+    open_work::WHAT,
+    upgrade::BEFORE,
+];
 
 /// Result of one check.
 struct DoctorCheck {
@@ -79,6 +88,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
             .chain(sections)
             .chain(shared_ledger(&part))
             .chain(witnesses(&part))
+            .chain(open_work::letters(&part))
         {
             if let Some(number) = part.partition {
                 check.found = format!("partition {number}: {}", check.found);
@@ -88,6 +98,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
     }
     let findings = findings
         .into_iter()
+        .chain(Box::pin(open_work::waiting_agents(global)).await)
         .chain(tools(global).await)
         .chain([confinement(global)])
         .chain(Box::pin(workspaces(global)).await)
