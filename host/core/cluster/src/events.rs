@@ -36,6 +36,7 @@ use bytes::Bytes;
 use held::Held;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
@@ -128,6 +129,13 @@ impl IncomingEvents {
         }
     }
 
+    /// Adds each message that a plain subject loses to `counter`, including those that still wait when this value is dropped.
+    pub fn count_losses_in(&self, counter: &Arc<AtomicU64>) {
+        if let Source::Subject(client, ..) = &self.source {
+            client.count_dropped_in(counter);
+        }
+    }
+
     /// Waits for the next message.
     ///
     /// # Errors
@@ -210,7 +218,7 @@ impl Drop for IncomingEvents {
     fn drop(&mut self) {
         if let Source::Subject(client, subscription, ..) = &self.source {
             let waiting = subscription.messages.len() as u64 + u64::from(self.is_handling);
-            if let lost @ 1.. = waiting + client.take_dropped() {
+            if let lost @ 1.. = client.add_dropped(waiting) {
                 tracing::error!(
                     "{lost} messages on a plain subject are lost, because its section has ended before they became events; a stream would keep them"
                 );
@@ -223,14 +231,9 @@ impl Source {
     async fn next(&mut self) -> Result<RawMessage, ServerError> {
         match self {
             Self::Consumer(deliveries, _) => deliveries.next().await,
-            Self::Subject(client, subscription, ..) => {
+            Self::Subject(_, subscription, ..) => {
                 let next = subscription.messages.recv().await;
                 let mut next = next.ok_or_else(|| ServerError::new(crate::connect::NO_ANSWER))?;
-                if let dropped @ 1.. = client.take_dropped() {
-                    tracing::error!(
-                        "{dropped} messages on a plain subject are lost, because they came faster than they became events; a stream would keep them"
-                    );
-                }
                 // A confirmation would look like the answer to a request.
                 next.message.reply = None;
                 Ok(next)

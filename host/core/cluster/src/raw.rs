@@ -21,6 +21,7 @@ use serde_json::json;
 use std::collections::{HashMap, VecDeque};
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
@@ -54,7 +55,7 @@ struct Subscriptions {
     /// If it is set, it gets the forbidden messages instead.
     forbidden: Option<ForbiddenSubjects>,
     /// The number of messages for which a subscription had no room.
-    dropped: u64,
+    dropped: Arc<AtomicU64>,
 }
 
 /// The connection does not receive what it publishes itself.
@@ -196,9 +197,19 @@ impl RawClient {
         refusal.is_some()
     }
 
-    /// The number of messages that were dropped since the last call.
-    pub(crate) fn take_dropped(&self) -> u64 {
-        std::mem::take(&mut self.subscriptions.lock().dropped)
+    /// Counts further messages as dropped. Returns the number of all that nobody has reported yet.
+    pub(crate) fn add_dropped(&self, count: u64) -> u64 {
+        self.subscriptions
+            .lock()
+            .dropped
+            .fetch_add(count, Ordering::Relaxed)
+            + count
+    }
+
+    /// Moves the number of dropped messages into a counter that outlasts this connection.
+    pub(crate) fn count_dropped_in(&self, counter: &Arc<AtomicU64>) {
+        let earlier = std::mem::replace(&mut self.subscriptions.lock().dropped, counter.clone());
+        counter.fetch_add(earlier.swap(0, Ordering::Relaxed), Ordering::Relaxed);
     }
 
     /// Ends the connection.
@@ -261,7 +272,7 @@ impl RawClient {
                     if let Some((sender, room)) = subscriptions.by_id.get(&id)
                         && (message.within(room)).is_none_or(|fit| sender.try_send(fit).is_err())
                     {
-                        subscriptions.dropped += 1;
+                        subscriptions.dropped.fetch_add(1, Ordering::Relaxed);
                     }
                 }
                 Frame::Ping => self.send("PONG\r\n"),

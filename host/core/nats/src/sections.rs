@@ -1,6 +1,7 @@
 //! Connects the sections of `[nats]` to their server. Each has its own connection, so a fault of one stops no other.
 
 use super::incoming::{Origin, receive_from};
+use super::losses::Losses;
 use super::sink::{Progress, count_unpublished, publish_section};
 use super::source::{self, Source};
 use super::{LOOK, repeat};
@@ -17,6 +18,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -244,12 +246,23 @@ async fn run(
         host.sections().change(&label, |state| state.problem = why);
     };
     report(None);
+    let lost = Arc::new(AtomicU64::new(0));
+    let mut losses = Losses::new(name, &lost);
     let working = async {
         match &section.direction {
             Direction::In(input) => {
                 let starting = Mutex::new(starting);
                 let what = format!("receive the events of [{label}]");
-                let task = || receive(ledger, host, (name, input), starting.lock().take(), report);
+                let task = || {
+                    receive(
+                        ledger,
+                        host,
+                        (name, input),
+                        &lost,
+                        starting.lock().take(),
+                        report,
+                    )
+                };
                 let counting = count_waiting(ledger, host, (name, input), &label);
                 tokio::join!(repeat(report, &what, task), counting).0
             }
@@ -271,6 +284,7 @@ async fn run(
     };
     let changed = async {
         while Section::all(&host.manifest()).contains(&section) {
+            losses.report_if_due(host).await;
             tokio::time::sleep(LOOK).await;
         }
     };
@@ -278,6 +292,7 @@ async fn run(
         () = changed => {}
         never = Box::pin(working) => match never {},
     }
+    losses.report(host).await;
     section.label()
 }
 
@@ -314,6 +329,7 @@ async fn receive(
     ledger: Option<&SharedAddress>,
     host: &Host,
     (name, input): (&str, &NatsInput),
+    lost: &Arc<AtomicU64>,
     starting: Option<mpsc::Sender<()>>,
     report: impl Fn(Option<String>),
 ) -> Result<Infallible, ServerError> {
@@ -332,6 +348,7 @@ async fn receive(
             (None, subscribed?)
         }
     };
+    incoming.count_losses_in(lost);
     receive_from(
         host,
         incoming,

@@ -144,6 +144,34 @@ fn waiting_messages_outlast_a_change_of_another_section_and_a_stop_counts_them()
 }
 
 #[test]
+fn the_messages_that_a_plain_subject_loses_are_a_dead_letter_which_doctor_names() {
+    let server = NatsServer::start("");
+    let url = server.ledger("", "");
+    let text = |subject: &str| {
+        super::manifest(&format!(
+            "limits = {{ queue_max = 1 }}\n[nats]\nurl = '{url}'\n[nats.in.i]\nsubject = '{subject}'\ntopic = 'a.do'"
+        ))
+    };
+    let desk = Desk::new(&text("jobs"));
+    let _up = desk.up();
+    manes(&desk, "pause a").ok();
+    let mut client = server.client();
+    // The host may still be subscribing.
+    until("a flow", || {
+        client.publish("jobs", "[]");
+        manes(&desk, "flows").json().get(0).map(drop)
+    });
+    (0..500).for_each(|_| client.publish("jobs", "[]"));
+    client.await_server();
+    desk.write_manifest(&text("tasks"));
+    manes(&desk, "apply").ok();
+    let letters = json!(listed(&desk, "dead", 1)).to_string();
+    assert!(letters.contains("on a plain subject are lost"), "{letters}");
+    let said = manes(&desk, "doctor").run().stdout;
+    assert!(said.contains("1 dead letter"), "{said}");
+}
+
+#[test]
 fn doctor_reports_a_stopped_section_with_its_backlog() {
     let server = NatsServer::start("");
     let desk = desk(&server, SINK);
