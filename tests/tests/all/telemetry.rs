@@ -224,6 +224,53 @@ fn the_variables_of_opentelemetry_name_the_service() {
     }
 }
 
+#[test]
+fn a_flow_links_to_the_trace_of_its_request_and_a_retry_may_have_another() {
+    let site = manes_tests::components::path("site");
+    let desk = Desk::new(&format!(
+        "[role.clerk]\nprompt = 'Help.'\n[model.default]\nuses = 'script:model.toml'\n\
+         [agent.site]\ncomponent = {site:?}\nsubscribe = ['site']\nserve = true"
+    ));
+    std::fs::write(
+        desk.folder().join("model.toml"),
+        "[[reply]]\ntext = 'Hello.'",
+    )
+    .unwrap();
+    let (address, bodies) = collector();
+    let up = desk.up_with(&["--traces", &address, "--listen", "127.0.0.1:0"]);
+    let app = crate::front_door::client(&desk, &up, "app --topics >");
+    let event = r#"{"topic":"clerk","data":"hi","user":"ada"}"#;
+    let chat = r#"{"model":"clerk","user":"ada","messages":[{"role":"user","content":"hi"}]}"#;
+    let mut wanted = BTreeSet::new();
+    for (number, path, body) in [
+        (1, "events", event),
+        (2, "runs", event),
+        (3, "chat/completions", chat),
+        (4, "http/site/page", ""),
+    ] {
+        for trace in [number, number + 100] {
+            let parent = format!("00-{trace:032x}-00f067aa0ba902b7-01");
+            let headers = [("idempotency-key", path), ("traceparent", parent.as_str())];
+            let reply = app.send(&format!("POST /v1/{path}"), &headers, body);
+            let (status, text) = (reply.status, reply.text());
+            assert!(status < 300, "{path}: {status} {text}");
+        }
+        wanted.insert(format!("{number:032x}"));
+    }
+    let mut linked = BTreeSet::new();
+    until("the links", || {
+        let all = bodies.try_iter().flat_map(|body| spans(&body));
+        linked.extend(
+            all.flat_map(|span| span.links)
+                .map(|link| hex(&link.trace_id)),
+        );
+        linked.is_superset(&wanted).then_some(())
+    });
+    assert_eq!(linked, wanted);
+    let flows = Cmd::manes(&desk).arg("flows").json();
+    assert_eq!(flows.as_array().unwrap().len(), 4);
+}
+
 /// A host on which the desk example has paid a bill.
 fn payment() -> (Desk, Up, Receiver<Vec<u8>>) {
     let example = repository().join("examples/desk");

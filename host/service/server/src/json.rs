@@ -10,6 +10,7 @@ use http::request::Parts;
 use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt as _;
 use manes_api::ErrorCode;
+use manes_engine::content::trace::{self, TraceParent};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -85,4 +86,11 @@ pub(crate) fn header(headers: &HeaderMap, name: &str) -> Result<Option<String>, 
             format!("the header {name} is not UTF-8"),
         )
     })
+}
+
+/// The caller's span, as the value of an attribute. The standard says to ignore an invalid or repeated header.
+pub(crate) fn trace_parent(headers: &HeaderMap) -> Option<String> {
+    let mut values = headers.get_all(trace::PARENT).iter();
+    let parent = TraceParent::parse(values.next()?.to_str().ok()?)?;
+    values.next().is_none().then(|| parent.to_string())
 }

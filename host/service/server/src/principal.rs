@@ -1,7 +1,7 @@
 //! Who a client is, and what it may do. Each listener decides who its clients are, and each route says whom it admits.
 
 use crate::error::RouteError;
-use crate::json::header;
+use crate::json::{header, trace_parent};
 use crate::sight::Sight;
 use axum::Extension;
 use axum::extract::{FromRequestParts, Request};
@@ -37,6 +37,8 @@ pub struct Principal {
     pub(crate) sight: Sight,
     /// The turns in which the streams of its token read.
     pub(crate) stream_turns: Option<Arc<Semaphore>>,
+    /// The header `traceparent` of this request.
+    pub(crate) trace: Option<Arc<str>>,
 }
 
 #[derive(Debug, Clone)]
@@ -124,6 +126,7 @@ pub fn authenticated_as(principal: &str) -> Extension<Principal> {
         user: None,
         rights: Rights::All,
         stream_turns: None,
+        trace: None,
         sight: Sight::All,
     })
 }
@@ -175,6 +178,7 @@ impl<S: Sync> FromRequestParts<S> for Principal {
             .ok_or_else(unauthenticated)?;
         Ok(Self {
             user: client.user.or(header(&parts.headers, "Manes-User")?),
+            trace: trace_parent(&parts.headers).map(Arc::from),
             ..client
         })
     }
@@ -192,6 +196,7 @@ impl Principal {
             user: None,
             rights: Rights::Token(token),
             stream_turns: None,
+            trace: None,
         }
     }
 
@@ -210,6 +215,7 @@ impl Principal {
             user: None,
             rights: Rights::Stranger,
             stream_turns: None,
+            trace: None,
             // No route shows a flow to a stranger.
             sight: Sight::All,
         }

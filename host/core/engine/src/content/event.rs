@@ -1,5 +1,6 @@
 //! Events, in the form that agents receive and emit, and in the form that records hold.
 
+use super::trace;
 use super::turn::{FILES, Follows, GRAPH, TURN, TurnMark, without_modes, without_readings};
 use crate::credentials::Credentials;
 use manes_format::cbor::Item;
@@ -237,7 +238,8 @@ impl EventContent {
         };
         self.extensions
             .iter()
-            .filter(|(name, _)| !derived.contains(&name.as_str()) && name.as_str() != REREAD)
+            .filter(|(name, _)| !derived.contains(&name.as_str()))
+            .filter(|(name, _)| ![REREAD, trace::PARENT, trace::STATE].contains(&name.as_str()))
             .map(|(name, value)| match name.as_str() {
                 FILES if let Some(files) = without_readings(value) => (name, files.into()),
                 GRAPH if let Some(options) = without_modes(value) => (name, options.into()),

@@ -1,9 +1,11 @@
 //! The trace of an event's sender, as W3C's Trace Context writes it.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
-const PARENT: &str = "traceparent";
-const STATE: &str = "tracestate";
+/// The name of the header, and of the attribute.
+pub const PARENT: &str = "traceparent";
+pub(super) const STATE: &str = "tracestate";
 
 /// The span that has sent an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,8 +19,16 @@ impl TraceParent {
     /// The span that the attributes of an event name, if they name exactly one.
     #[must_use]
     pub fn of(attributes: &BTreeMap<String, String>) -> Option<Self> {
+        Self::parse(attributes.get(PARENT)?)
+    }
+
+    /// The span in the value of a header.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
         // Commas join the values of a repeated header.
-        let text = attributes.get(PARENT).filter(|text| !text.contains(','))?;
+        if text.contains(',') {
+            return None;
+        }
         let mut fields = text.trim().split('-');
         let mut field = |digits: usize| {
             let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
@@ -43,6 +53,16 @@ impl TraceParent {
             attributes.remove(PARENT);
             attributes.remove(STATE);
         }
+    }
+}
+
+impl fmt::Display for TraceParent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "00-{:032x}-{:016x}-{:02x}",
+            self.trace, self.span, self.flags
+        )
     }
 }
 

@@ -13,6 +13,7 @@ use manes_api::{
     SubmitRequest,
 };
 use manes_engine::content::event::{EventContent, EventData, RECIPIENT, THREAD, USER};
+use manes_engine::content::trace;
 use manes_engine::content::turn::GRAPH;
 use manes_engine::recorded::bodies::CallBody;
 use manes_format::ids::ActivationId;
@@ -159,6 +160,7 @@ pub(crate) async fn check(
         (RECIPIENT, request.to),
         (THREAD, thread),
         (USER, user),
+        (trace::PARENT, client.trace.as_deref().map(str::to_owned)),
         (
             GRAPH,
             (is_customer && has_program)

@@ -2,7 +2,7 @@
 
 use crate::error::RouteError;
 use crate::handlers::events::created;
-use crate::json::Json;
+use crate::json::{Json, trace_parent};
 use crate::signature;
 use crate::state::{HostState, WebhookKeys};
 use axum::extract::{Path, Request, State};
@@ -11,6 +11,7 @@ use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt as _;
 use manes_api::{ErrorCode, SubmitReply};
 use manes_engine::content::event::{EventContent, EventData, TRUSTED, WEBHOOK};
+use manes_engine::content::trace;
 use manes_runtime::host::{HostError, Submission};
 use manes_runtime::manifest::{Manifest, SignatureScheme, WebhookSection};
 use std::sync::Arc;
@@ -116,6 +117,7 @@ pub(crate) async fn deliver(
     let kind = header("x-github-event").filter(|_| section.signature == SignatureScheme::Github);
     let extensions = [
         (GITHUB_EVENT, kind),
+        (trace::PARENT, trace_parent(&head.headers)),
         (TRUSTED, section.trusted.then(|| "true".to_owned())),
     ];
     let content = EventContent {
