@@ -117,6 +117,29 @@ fn rust_files(folder: &Path) -> Vec<(PathBuf, String)> {
     children(folder).flat_map(read).collect()
 }
 
+/// Clippy cannot forbid these functions only outside of tests.
+#[test]
+fn no_file_is_read_without_a_limit() {
+    let mut found = Vec::new();
+    for folder in crates().into_values() {
+        for (path, source) in rust_files(&folder.join("src")) {
+            let name = path.strip_prefix(&folder).unwrap().to_string_lossy();
+            // The cells read the tables in `/proc`.
+            if name.contains("tests") || name.contains("confine/cells/") {
+                continue;
+            }
+            let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            if code.contains("fs::read(") || code.contains("fs::read_to_string(") {
+                found.push(path.display().to_string());
+            }
+        }
+    }
+    assert!(
+        found.is_empty(),
+        "use manes_system::named_file in {found:?}"
+    );
+}
+
 #[test]
 fn modules_do_not_use_each_other_in_a_circle() {
     for folder in crates().into_values() {

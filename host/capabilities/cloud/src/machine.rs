@@ -198,7 +198,9 @@ impl Network {
         };
         let response = client.execute(request).await.map_err(failed)?;
         let (status, headers) = (response.status(), response.headers().clone());
-        let mut whole = http::Response::new(response.bytes().await.map_err(failed)?);
+        let body = manes_tls::small_body(response).await;
+        let body = body.map_err(|why| Error::unexpected(why).set_retryable(true))?;
+        let mut whole = http::Response::new(Bytes::from(body));
         (*whole.status_mut(), *whole.headers_mut()) = (status, headers);
         Ok(whole)
     }

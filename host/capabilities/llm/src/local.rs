@@ -75,7 +75,8 @@ async fn ask(
     let list: Json = loop {
         let answer = client.get(format!("{url}models")).send().await.ok()?;
         let status = answer.status();
-        let text = answer.text().await.ok()?;
+        let body = manes_tls::small_body(answer).await.ok()?;
+        let text = String::from_utf8_lossy(&body);
         if status.is_success() {
             break serde_json::from_str(&text).ok()?;
         }
@@ -126,7 +127,8 @@ fn abilities(list: &Json, name: &str) -> Option<Vec<String>> {
 async fn ollama_abilities(client: &Client, address: &str, name: &str) -> Option<Vec<String>> {
     let request = client.post(format!("{address}api/show"));
     let answer = request.json(&json!({ "model": name })).send().await.ok()?;
-    let shown: Json = answer.error_for_status().ok()?.json().await.ok()?;
+    let body = manes_tls::small_body(answer.error_for_status().ok()?).await;
+    let shown: Json = serde_json::from_slice(&body.ok()?).ok()?;
     serde_json::from_value(shown.get("capabilities")?.clone()).ok()
 }
 

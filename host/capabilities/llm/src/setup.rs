@@ -198,7 +198,7 @@ impl ModelFactory {
         let known = self
             .local
             .as_ref()
-            .and_then(|file| std::fs::read(file).ok());
+            .and_then(|file| manes_system::named_file::read(file).ok());
         let known = known.and_then(|bytes| serde_json::from_slice::<LocalModel>(&bytes).ok());
         let LocalServers { model, has_server } = local::find(known.as_ref()).await;
         match (&model, &known) {

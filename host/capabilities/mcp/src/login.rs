@@ -49,7 +49,7 @@ impl Login {
     }
 
     fn read<T: serde::de::DeserializeOwned>(&self) -> Option<T> {
-        serde_json::from_slice(&std::fs::read(&self.file).ok()?).ok()
+        serde_json::from_slice(&manes_system::named_file::read(&self.file).ok()?).ok()
     }
 
     fn write(&self, credentials: &StoredCredentials) -> io::Result<()> {

@@ -3,6 +3,7 @@
 use crate::tree::{CHUNK_BYTES, Change, Fate, Node};
 use bytes::Bytes;
 use manes_format::ids::Digest;
+use manes_system::named_file;
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, Stat, fstat, openat, readlinkat, statat};
 use std::collections::{HashMap, HashSet};
 use std::ffi::{CStr, OsStr, OsString};
@@ -255,8 +256,8 @@ impl Walk<'_> {
                 let file = self.checked(open(folder, name, OFlags::RDONLY))?;
                 let (size, chunks) = match (self.rules.rewrites)(&self.path) {
                     Some(rewrite) => {
-                        let mut real = Vec::new();
-                        self.checked((&file).read_to_end(&mut real))?;
+                        let real =
+                            self.checked(named_file::read_stream(&file, named_file::BYTES_MAX))?;
                         self.content(rewrite(&real).as_slice())?
                     }
                     None => self.content(&file)?,

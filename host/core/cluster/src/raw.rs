@@ -268,7 +268,7 @@ impl RawClient {
             .await??
             {
                 Frame::Message(id, message) => {
-                    let mut subscriptions = self.subscriptions.lock();
+                    let subscriptions = self.subscriptions.lock();
                     if let Some((sender, room)) = subscriptions.by_id.get(&id)
                         && (message.within(room)).is_none_or(|fit| sender.try_send(fit).is_err())
                     {

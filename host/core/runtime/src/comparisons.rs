@@ -177,7 +177,7 @@ fn stored(excerpts: &Excerpts) -> io::Result<Vec<(PathBuf, Option<ComparisonSumm
 }
 
 fn read<T: DeserializeOwned>(file: &Path) -> io::Result<Option<T>> {
-    match fs::read(file) {
+    match manes_system::named_file::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         bytes => serde_json::from_slice(&bytes?)
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error)),

@@ -1,12 +1,16 @@
 //! The certificate authority and the proxy of a company's network, from the variables of this process.
 
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use manes_system::named_file;
 use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::pem::{self, PemObject as _};
+use std::fs::File;
 use std::sync::LazyLock;
 
 /// Names a file with further trusted certificates.
 const CA_VARIABLE: &str = "MANES_CA";
+/// All public roots together have less than 1 MiB.
+const CA_BYTES_MAX: u64 = 16 << 20;
 /// A proxy would take these hosts for its own machine.
 const NEVER_PROXIED: &str = "localhost,127.0.0.1,::1";
 
@@ -101,11 +105,14 @@ impl std::fmt::Debug for Proxy {
 }
 
 fn roots(file: &str) -> Result<Vec<CertificateDer<'static>>, String> {
-    let roots: Vec<_> = CertificateDer::pem_file_iter(file)
-        .and_then(Iterator::collect)
-        .map_err(|error| {
-            format!("cannot read the certificates in {file}, which {CA_VARIABLE} names: {error}")
-        })?;
+    let unread = |why: String| {
+        format!("cannot read the certificates in {file}, which {CA_VARIABLE} names: {why}")
+    };
+    let text = File::open(file).and_then(|file| named_file::read_opened(file, CA_BYTES_MAX));
+    let text = text.map_err(|error| unread(error.to_string()))?;
+    let roots: Result<Vec<CertificateDer<'static>>, pem::Error> =
+        CertificateDer::pem_slice_iter(&text).collect();
+    let roots = roots.map_err(|error| unread(error.to_string()))?;
     match rustls::RootCertStore::empty().add_parsable_certificates(roots.iter().cloned()) {
         (1.., 0) => Ok(roots),
         _ => Err(format!(

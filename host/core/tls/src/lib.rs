@@ -14,6 +14,9 @@ use std::sync::{Arc, LazyLock};
 /// With these variables, the operator chooses the trusted roots. A wrong path must not make the host trust more.
 const CHOSEN_ROOTS: [&str; 2] = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
 
+/// The size limit of an answer that has only credentials or a description.
+const SMALL_BODY_BYTES_MAX: usize = 16 << 20;
+
 /// The algorithms of all TLS connections.
 #[must_use]
 #[expect(
@@ -91,4 +94,23 @@ pub fn retry_after(headers: &reqwest::header::HeaderMap) -> Option<std::time::Du
         .or_else(|| number("retry-after", 1.0))
         // The clock of the server may differ from ours.
         .or_else(|| time("retry-after")?.duration_since(time("date")?).ok())
+}
+
+/// The whole body of an answer that has only credentials or a description.
+///
+/// # Errors
+/// It breaks off, or is too large. The message does not contain the address, which can be a credential.
+pub async fn small_body(mut response: reqwest::Response) -> Result<Vec<u8>, String> {
+    let failed = |error: reqwest::Error| error.without_url().to_string();
+    let mut body = Vec::new();
+    while let Some(piece) = response.chunk().await.map_err(failed)? {
+        if body.len() + piece.len() > SMALL_BODY_BYTES_MAX {
+            return Err(format!(
+                "the answer is larger than {} MiB",
+                SMALL_BODY_BYTES_MAX >> 20
+            ));
+        }
+        body.extend_from_slice(&piece);
+    }
+    Ok(body)
 }

@@ -55,7 +55,7 @@ pub fn stored_head(folder: &Path, home: &Path) -> Result<Option<Vec<u8>>, Stored
         return Ok(None);
     };
     let path = home.join("heads").join(ledger.to_string());
-    match std::fs::read(&path) {
+    match manes_system::named_file::read(&path) {
         Ok(note) => Ok(Some(note)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(source) => Err(StoredHeadError { path, source }),

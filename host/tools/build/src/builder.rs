@@ -69,14 +69,17 @@ async fn write_interpreters(
             let project = interpreter.write_project()?;
             build_locked(&project, home, targets(&project), report).await?;
         }
-        write_component(&interpreter.wanted, &std::fs::read(&interpreter.built)?)?;
+        write_component(
+            &interpreter.wanted,
+            &manes_system::named_file::read(&interpreter.built)?,
+        )?;
         interpreter.note_copy()?;
     }
     Ok(())
 }
 
 fn write_component(file: &Path, component: &[u8]) -> Result<()> {
-    if std::fs::read(file).is_ok_and(|written| written == component) {
+    if manes_system::named_file::read(file).is_ok_and(|written| written == component) {
         return Ok(());
     }
     let write = || {

@@ -69,7 +69,7 @@ impl Interpreter {
 
     fn is_copied(&self) -> bool {
         self.wanted.is_file()
-            && std::fs::read(self.wanted.with_extension("version"))
+            && manes_system::named_file::read(self.wanted.with_extension("version"))
                 .is_ok_and(|noted| noted == self.version.0)
     }
 

@@ -78,7 +78,7 @@ fn digest_of(files: &[(PathBuf, Vec<u8>)]) -> Digest {
 fn write_folder(folder: &Path, files: &[(PathBuf, Vec<u8>)]) -> Result<()> {
     let digest = digest_of(files).to_string();
     let mark = folder.join(DIGEST_FILE);
-    if std::fs::read_to_string(&mark).is_ok_and(|written| written == digest) {
+    if manes_system::named_file::read_text(&mark).is_ok_and(|written| written == digest) {
         return Ok(());
     }
     if folder.exists() {

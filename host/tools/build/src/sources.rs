@@ -298,7 +298,7 @@ fn is_current(target: &BuildTarget, sources: &Sources) -> bool {
     let Some(built) = modified(&target.component) else {
         return false;
     };
-    let record = std::fs::read(target.record_file()).ok();
+    let record = manes_system::named_file::read(target.record_file()).ok();
     let record = record.and_then(|bytes| serde_json::from_slice::<BuildRecord>(&bytes).ok());
     match (record, &target.method) {
         (Some(record), _) => record.is_current(target, sources),
@@ -565,7 +565,7 @@ fn nanoseconds(time: Option<SystemTime>) -> u128 {
 }
 
 fn digest(path: &Path, size: u64) -> Option<String> {
-    let content = (size <= COMPARED_BYTES_MAX).then(|| std::fs::read(path).ok());
+    let content = (size <= COMPARED_BYTES_MAX).then(|| manes_system::named_file::read(path).ok());
     content
         .flatten()
         .map(|bytes| Digest::of(&bytes).to_string())

@@ -232,7 +232,8 @@ impl Toolchain {
             Self::JavaScript => ("package-lock.json", NODE_LOCK),
             Self::Rust | Self::Go | Self::Zig => return true,
         };
-        std::fs::read_to_string(installed.folder().join(file)).is_ok_and(|found| found == pins)
+        manes_system::named_file::read_text(installed.folder().join(file))
+            .is_ok_and(|found| found == pins)
     }
 
     /// Installs the tools below `home`, or adds the target to an existing Rust.

@@ -2,6 +2,7 @@
 //! the project's own `wit` folder.
 
 use anyhow::{Context as _, Result};
+use manes_engine::sandbox::component::check_wit_sizes;
 use std::path::Path;
 use wit_component::{StringEncoding, WitPrinter, embed_component_metadata};
 use wit_parser::{PackageId, PackageName, Resolve, WorldId};
@@ -180,6 +181,7 @@ impl World {
         let mut resolve = known_packages()?;
         if let Some(own) = own {
             let why = || format!("the interfaces in {} are invalid", own.display());
+            check_wit_sizes(own).map_err(anyhow::Error::msg)?;
             let mut project = Resolve::default();
             let (package, _) = project.push_dir(own).with_context(why)?;
             let package = project.packages.get(package).with_context(why)?;

@@ -38,7 +38,7 @@ impl LastAudit {
 
     /// The last result for a ledger, if a host on this machine ever verified it.
     pub(crate) fn last(ledger: &LedgerId) -> Option<Self> {
-        serde_json::from_slice(&std::fs::read(file(ledger).ok()?).ok()?).ok()
+        serde_json::from_slice(&manes_system::named_file::read(file(ledger).ok()?).ok()?).ok()
     }
 
     /// Time since this verification.

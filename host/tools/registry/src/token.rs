@@ -57,7 +57,8 @@ pub(super) async fn exchange(package: &Reference, identity: &str, actions: &str)
         .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
         .send()
         .await;
-    let answer: Json = answer.ok()?.error_for_status().ok()?.json().await.ok()?;
+    let body = manes_tls::small_body(answer.ok()?.error_for_status().ok()?).await;
+    let answer: Json = serde_json::from_slice(&body.ok()?).ok()?;
     let token = answer.get("access_token").or_else(|| answer.get("token"))?;
     token.as_str().map(str::to_owned)
 }

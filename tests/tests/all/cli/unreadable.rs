@@ -254,6 +254,9 @@ fn an_oversized_file_is_refused_unread_and_no_pipe_blocks_a_host() {
     let [large, pipe] = ["large.wasm", "pipe.wasm"].map(|name| desk.folder().join(name));
     fs::File::create(&large).unwrap().set_len(3 << 30).unwrap();
     Cmd::program("mkfifo").arg(&pipe).ok();
+    manes(&desk, "tools")
+        .env("MANES_CA", &large)
+        .refuses(2, &["MANES_CA", "larger than"]);
     let _up = desk.up();
     for (command, file, words) in [
         ("inspect", &large, "larger than"),

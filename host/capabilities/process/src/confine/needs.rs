@@ -111,7 +111,8 @@ fn interpreter(script: &Path) -> Option<String> {
 
 /// The interpreter of the virtual environment that has this program.
 fn base_python(program: &Path) -> Option<PathBuf> {
-    let settings = std::fs::read_to_string(program.parent()?.with_file_name("pyvenv.cfg")).ok()?;
+    let settings =
+        manes_system::named_file::read_text(program.parent()?.with_file_name("pyvenv.cfg")).ok()?;
     let home = settings
         .lines()
         .find_map(|line| line.strip_prefix("home = "))?;

@@ -52,7 +52,7 @@ impl Variables {
     fn kept(&self, agent: &str) -> io::Result<Vec<u8>> {
         let mut list = Vec::new();
         match open(self.shells.as_fd(), agent, OFlags::RDONLY) {
-            Ok(mut file) => drop(file.read_to_end(&mut list)?),
+            Ok(file) => drop(file.take(BYTES_MAX as u64 + 1).read_to_end(&mut list)?),
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
             Err(_) if self.heir.as_deref() == Some(agent) => {
                 list = files::content(legacy::SHELL.as_ref()).unwrap_or_default()

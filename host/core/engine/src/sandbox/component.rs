@@ -34,7 +34,7 @@ mod server;
 mod stack;
 mod tasks;
 
-pub use comments::{Comments, read_comments};
+pub use comments::{Comments, check_wit_sizes, read_comments};
 pub(crate) use contract::{function as host_function, interfaces as host_interfaces};
 pub use functions::{ExportedFunctions, FunctionTool};
 pub(crate) use program::Program;

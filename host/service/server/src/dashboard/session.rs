@@ -51,7 +51,9 @@ struct SessionRequest {
 impl Sessions {
     /// The sessions in `file`. A missing or unreadable file means that there are none.
     pub(super) fn read(file: Option<PathBuf>) -> Self {
-        let stored = file.as_ref().and_then(|file| fs::read(file).ok());
+        let stored = file
+            .as_ref()
+            .and_then(|file| manes_system::named_file::read(file).ok());
         let tokens = stored.and_then(|json| serde_json::from_slice(&json).ok());
         Self {
             state: Mutex::new(SessionState {

@@ -81,7 +81,7 @@ pub(super) async fn build(build: &SourceBuild<'_>, language: Language) -> Result
     link.args(["-mexec-model=reactor", "-o"]);
     link.arg(&module).args(inputs.into_iter().map(relative));
     run(link).await?;
-    let module = std::fs::read(&module).context("the compiler made no module")?;
+    let module = manes_system::named_file::read(&module).context("the compiler made no module")?;
     let world = World::new(build.is_agent, Imports::All, own.as_deref())?;
     encode::encode(module, &world)
 }

@@ -62,7 +62,7 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
         .env("GOOS", "wasip1")
         .env("GOARCH", "wasm");
     run(compile).await?;
-    let module = std::fs::read(&module).context("go made no module")?;
+    let module = manes_system::named_file::read(&module).context("go made no module")?;
     let own = build.interfaces();
     let world = World::new(build.is_agent, Imports::All, own.as_deref())?;
     encode::encode(module, &world)

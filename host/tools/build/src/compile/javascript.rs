@@ -31,7 +31,7 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
         .arg(build.tools.folder())
         .arg(&build.work);
     run(command).await?;
-    std::fs::read(&output).context("componentize-qjs made no component")
+    manes_system::named_file::read(&output).context("componentize-qjs made no component")
 }
 
 /// The command that builds an existing program.

@@ -97,11 +97,11 @@ pub(super) async fn build(
         };
         return Err(LackingCompiler { toolchain, message }.into());
     }
-    let mut text = std::fs::read_to_string(output.with_extension("program"))
+    let mut text = manes_system::named_file::read_text(output.with_extension("program"))
         .context("the build made no program")?;
     if build.is_agent {
-        let found =
-            std::fs::read(output.with_extension("own")).context("the build listed no tools")?;
+        let found = manes_system::named_file::read(output.with_extension("own"))
+            .context("the build listed no tools")?;
         let Found {
             built,
             functions,
@@ -136,7 +136,8 @@ pub(super) async fn build(
         text.insert_str(0, native::MARK);
         DRIVER.to_vec()
     } else {
-        let interpreter = std::fs::read(&output).context("the build made no component")?;
+        let interpreter =
+            manes_system::named_file::read(&output).context("the build made no component")?;
         encode::link_http(interpreter, target.sends_whole)?
     };
     manes_format::program::append(&mut component, &text);

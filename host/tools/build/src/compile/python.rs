@@ -34,7 +34,7 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
         .arg(&wit)
         .arg(&output);
     run(component).await?;
-    std::fs::read(&output).context("componentize-py made no component")
+    manes_system::named_file::read(&output).context("componentize-py made no component")
 }
 
 /// The command that builds an existing program.

@@ -48,13 +48,14 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
     let component = component.context(
         "cargo made no component; add crate-type = [\"cdylib\", \"rlib\"] to [lib] in Cargo.toml",
     )?;
-    std::fs::read(&component).with_context(|| format!("failed to read {component}"))
+    manes_system::named_file::read(&component)
+        .with_context(|| format!("failed to read {component}"))
 }
 
 pub(super) fn write_interfaces(own: &Path, source: &Path) -> Result<()> {
     let text = rust_bindings::of_project(own)?;
     let file = source.with_file_name(BINDINGS);
-    let written = std::fs::read_to_string(&file).unwrap_or_default();
+    let written = manes_system::named_file::read_text(&file).unwrap_or_default();
     if written == text {
         return Ok(());
     }

@@ -54,7 +54,7 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
         .arg(format!("-femit-bin={}", output.display()))
         .current_dir(&build.project);
     run(command).await?;
-    let module = std::fs::read(&output).context("zig made no module")?;
+    let module = manes_system::named_file::read(&output).context("zig made no module")?;
     encode::encode(
         module,
         &World::new(build.is_agent, Imports::All, build.interfaces().as_deref())?,

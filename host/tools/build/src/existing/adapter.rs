@@ -22,7 +22,7 @@ pub fn write_adapter(entry: &Entry, folder: &Path) -> Result<Entry> {
     let (ending, text) = match Language::of_source(source) {
         Some(Language::Python) => {
             let stem = source.file_stem().unwrap_or_default().to_string_lossy();
-            let code = std::fs::read_to_string(source).unwrap_or_default();
+            let code = manes_system::named_file::read_text(source).unwrap_or_default();
             let is_in_package = code.lines().any(|line| line.starts_with("from ."))
                 || (source.with_file_name("__init__.py").is_file()
                     && source.parent() != Some(folder));

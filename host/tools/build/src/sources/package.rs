@@ -13,7 +13,7 @@ pub(super) fn program(name: &str, folder: &Path) -> Option<PathBuf> {
     let mut above = folder.to_owned();
     for _ in folder.ancestors() {
         let package = above.join("node_modules").join(name);
-        if let Ok(bytes) = std::fs::read(package.join("package.json")) {
+        if let Ok(bytes) = manes_system::named_file::read(package.join("package.json")) {
             let description: Json = serde_json::from_slice(&bytes).ok()?;
             let file = match description.get("bin")? {
                 Json::Object(all) if all.len() == 1 => all.values().next()?,

@@ -84,7 +84,14 @@ fn has_records(path: &Path) -> bool {
 /// The content of a file, or the names in a folder.
 fn content(path: PathBuf) -> Option<Vec<u8>> {
     let Ok(entries) = path.read_dir() else {
-        return std::fs::read(path).ok();
+        return match manes_system::named_file::read(&path) {
+            // A change of such a file must still cause a build.
+            Err(error) if error.kind() == std::io::ErrorKind::FileTooLarge => {
+                let about = path.metadata().ok()?;
+                Some(format!("{} {:?}", about.len(), about.modified().ok()).into_bytes())
+            }
+            read => read.ok(),
+        };
     };
     let names = entries
         .flatten()
@@ -182,7 +189,7 @@ impl BuildTarget {
             .join(&self.name)
             .join(OUTPUT)
             .with_extension("inputs");
-        let listed = std::fs::read_to_string(listed).unwrap_or_default();
+        let listed = manes_system::named_file::read_text(listed).unwrap_or_default();
         let files = listed
             .lines()
             .map(PathBuf::from)

@@ -23,7 +23,7 @@ pub(super) fn import_folders(project: &Path) -> Vec<PathBuf> {
             for list in entries(&packages)
                 .filter(|file| file.extension().is_some_and(|ending| ending == "pth"))
             {
-                let text = std::fs::read_to_string(list).unwrap_or_default();
+                let text = manes_system::named_file::read_text(list).unwrap_or_default();
                 folders.extend(text.lines().map(|line| packages.join(line.trim())));
             }
             folders.push(packages);

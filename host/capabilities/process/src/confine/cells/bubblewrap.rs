@@ -220,7 +220,7 @@ fn replaced_files(layout: &Layout) -> [(&'static str, String); 7] {
         bundles.chain([CERTIFICATES, "/etc/pki/tls/certs/ca-bundle.crt"].map(str::to_owned));
     let real = bundles
         .filter(|_| !layout.connect.is_empty())
-        .find_map(|file| std::fs::read_to_string(file).ok());
+        .find_map(|file| manes_system::named_file::read_text(file).ok());
     [
         (
             "/etc/gitconfig",

@@ -53,7 +53,7 @@ pub(super) fn enter(carried: &[(PathBuf, PathBuf)]) -> io::Result<()> {
     ] {
         let file = Path::new(file);
         if replaces || !file.exists() {
-            replace(file, &fs::read(before(file))?)?;
+            replace(file, &manes_system::named_file::read(before(file))?)?;
         }
     }
     let _may_lack_apt = fs::write(APT.0, APT.1);

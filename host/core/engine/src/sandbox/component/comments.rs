@@ -2,20 +2,49 @@
 
 use super::functions::path;
 use manes_policy::function::FunctionId;
+use manes_system::named_file::BYTES_MAX;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use wasmparser::{Parser, Payload};
 use wit_parser::{PackageMetadata, Resolve, WorldItem};
 
 /// Comments by `INTERFACE.FUNCTION`, or by `FUNCTION` outside an interface.
 pub type Comments = BTreeMap<String, String>;
 
+/// Checks the files that the parser of WIT would read whole for a file or folder.
+///
+/// # Errors
+/// One of them is too large.
+pub fn check_wit_sizes(wit: &Path) -> Result<(), String> {
+    fn with_content(path: PathBuf) -> Vec<PathBuf> {
+        let entries = path.read_dir().into_iter().flatten().flatten();
+        entries.map(|entry| entry.path()).chain([path]).collect()
+    }
+    let dependencies = with_content(wit.join("deps"))
+        .into_iter()
+        .flat_map(with_content);
+    for file in with_content(wit.to_owned()).into_iter().chain(dependencies) {
+        let ending = file.extension().and_then(|ending| ending.to_str());
+        if (file == wit || matches!(ending, Some("wit" | "wat" | "wasm")))
+            && file.metadata().is_ok_and(|about| about.len() > BYTES_MAX)
+        {
+            return Err(format!(
+                "{} is larger than {} MiB",
+                file.display(),
+                BYTES_MAX >> 20
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// Reads the comments in a WIT file or folder.
 ///
 /// # Errors
 /// It is missing or invalid.
 pub fn read_comments(wit: &Path) -> Result<Comments, String> {
+    check_wit_sizes(wit)?;
     let mut resolve = Resolve::default();
     let (package, _) = resolve
         .push_path(wit)

@@ -38,7 +38,7 @@ impl Host {
             .map(|(hash, _)| hash.to_string())
             .collect();
         let text = hashes.join("\n");
-        if std::fs::read_to_string(&file).unwrap_or_default() == text {
+        if manes_system::named_file::read_text(&file).unwrap_or_default() == text {
             return;
         }
         let is_stored = file
@@ -112,7 +112,7 @@ impl Host {
         let leads = self.ledger().positions(&RecordQuery::Tagged(Tag::Leads))?;
         let file = self.valid_tokens_file().filter(|_| leads.is_empty());
         let valid = file
-            .and_then(|file| std::fs::read_to_string(file).ok())
+            .and_then(|file| manes_system::named_file::read_text(file).ok())
             .unwrap_or_default();
         let mut has_confirmed = false;
         for token in tokens {

@@ -17,7 +17,7 @@ pub(crate) fn reference(_global: &Global, args: &ReferenceArgs) -> anyhow::Resul
     let mut stale = 0;
     for (path, text) in pages()? {
         let path = args.folder.join(path);
-        if std::fs::read_to_string(&path).is_ok_and(|written| written == text) {
+        if manes_system::named_file::read_text(&path).is_ok_and(|written| written == text) {
             continue;
         }
         print_line!("{}", path.display());

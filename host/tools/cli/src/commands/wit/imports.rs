@@ -40,7 +40,7 @@ pub(super) fn texts(
         let is_whole = of_host.iter().any(|(known, text)| {
             known == name
                 && (folder.join(package_file(name, true)).is_file()
-                    || std::fs::read_to_string(folder.join(&path))
+                    || manes_system::named_file::read_text(folder.join(&path))
                         .is_ok_and(|before| before == *text))
         });
         if is_whole {

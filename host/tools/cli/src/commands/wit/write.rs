@@ -20,11 +20,11 @@ pub(super) fn write(global: &Global, args: WitWriteArgs) -> anyhow::Result<Comma
     for (name, text) in manes_build::host_packages()? {
         // `manes wit add` may have written a part of the package.
         let added = package_file(&name, false);
-        let is_added = std::fs::read_to_string(folder.join(&added))
+        let is_added = manes_system::named_file::read_text(folder.join(&added))
             .is_ok_and(|part| part.contains(&format!("package {name};")));
         let path = package_file(&name, !is_added);
         let file = folder.join(&path);
-        if !std::fs::read(&file).is_ok_and(|before| before == text.as_bytes()) {
+        if !manes_system::named_file::read(&file).is_ok_and(|before| before == text.as_bytes()) {
             differing.extend(file.symlink_metadata().map(|_| file.display().to_string()));
             written.insert(path, text.to_owned());
         }
@@ -37,7 +37,7 @@ pub(super) fn write(global: &Global, args: WitWriteArgs) -> anyhow::Result<Comma
     }
     let is_new = own_files(&folder)?.is_empty();
     if is_new {
-        let imports = std::fs::read_to_string(folder.join(IMPORTS)).unwrap_or_default();
+        let imports = manes_system::named_file::read_text(folder.join(IMPORTS)).unwrap_or_default();
         let package = if names_package(&imports) {
             ""
         } else {
