@@ -103,11 +103,11 @@ impl Capacity {
         measured.get_or_insert_with(measure).1
     }
 
-    /// True if another stream fits beside the `kept` instances. A quarter of the instances and of the memory stays free, because
-    /// waiting attempts keep their slots when either is used up.
+    /// True if another stream fits beside the `kept` instances. An eighth of the instances and a quarter of the memory stay free,
+    /// because waiting attempts keep their slots when either is used up.
     pub(crate) fn fits_stream(&self, kept: u32) -> bool {
         let bytes = self.own_bytes() + self.programs.load(Ordering::Relaxed);
-        kept < self.instances / 4 * 3 && bytes < self.full_bytes / 4 * 3
+        kept < self.instances / 8 * 7 && bytes < self.full_bytes / 4 * 3
     }
 
     pub(crate) fn memory_use(&self) -> MemoryUse {

@@ -55,7 +55,7 @@ use wasmtime::{
 };
 
 /// The number of live instances in the pool of a host: for the attempts that run, and for those that wait.
-const POOL_INSTANCES: u32 = WORKING_INSTANCES + 4096;
+const POOL_INSTANCES: u32 = WORKING_INSTANCES + 5120;
 /// The same number for commands that run one attempt at a time. Creating and freeing a large pool
 /// takes milliseconds.
 const SMALL_POOL_INSTANCES: u32 = 64;

@@ -74,15 +74,17 @@ fn waits_that_no_gate_limits_are_bounded() {
 
 #[test]
 fn thousands_of_idle_streams_hold_no_slot() {
-    let slots = slots(4096);
+    let slots = slots(5120);
     let mut streams = Vec::new();
     while slots.shortage("a", None, 4).is_none() {
         let stream = begin(&slots, "a", 4);
+        // Its calls of WASI have an instance of their own.
+        stream.add_instances(1);
         stream.expect_streams();
         stream.leave(WaitEnd::Other);
         streams.push(stream);
     }
-    assert_eq!((streams.len(), slots.state().taken), (3072, 0));
+    assert_eq!((streams.len(), slots.state().taken), (2240, 0));
     assert_eq!(slots.shortage("a", None, 4), Some(Shortage::Waits));
     assert_eq!(slots.shortage("b", None, 4), None);
     assert!(streams[0].enter().now_or_never().is_some());
