@@ -25,6 +25,7 @@ use crate::cli::desk::{Desk, Up};
 use crate::models::mock::{Mock, Reply, clerk};
 use crate::users::manes;
 use manes_tests::door::DoorClient;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 
 const LISTEN: [&str; 2] = ["--listen", "127.0.0.1:0"];
@@ -47,6 +48,18 @@ pub(crate) fn start(desk: &Desk) -> (Up, DoorClient) {
     let up = desk.up_with(&LISTEN);
     let app = client(desk, &up, "app --topics >");
     (up, app)
+}
+
+/// Lets this process open as many files as it may. If that is less than `least`, the test is skipped, and the result is false.
+fn allow_open_files(least: u64) -> bool {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    if maximum.is_some_and(|maximum| maximum < least) {
+        manes_tests::skip(&format!("raise the hard limit of open files to {least}"));
+        return false;
+    }
+    let current = maximum;
+    setrlimit(Resource::Nofile, Rlimit { current, maximum }).unwrap();
+    true
 }
 
 /// A run of the role `clerk` for the user ada.

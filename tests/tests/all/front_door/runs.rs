@@ -210,18 +210,9 @@ fn a_host_that_stops_finishes_the_answers_that_it_has_begun() {
 #[test]
 fn two_thousand_clients_get_their_answers_through_a_killed_host() {
     const CLIENTS: usize = 2000;
-    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum;
-    if limit.is_some_and(|limit| limit < 16_384) {
-        return manes_tests::skip("raise the hard limit of open files to 16384");
+    if !super::allow_open_files(16_384) {
+        return;
     }
-    rustix::process::setrlimit(
-        rustix::process::Resource::Nofile,
-        rustix::process::Rlimit {
-            current: limit,
-            maximum: limit,
-        },
-    )
-    .unwrap();
     let killed = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(false));
     let is_killed = killed.clone();
     // No answer equals an earlier one. Before the kill, none of them ends.

@@ -1,6 +1,6 @@
 //! Goal: the client of a streamed response gets only recorded bytes of one attempt, and can tell a whole answer from a broken one.
 
-use super::start;
+use super::{allow_open_files, start};
 use crate::cli::cmd::until;
 use crate::cli::desk::Desk;
 use crate::users::manes;
@@ -12,6 +12,7 @@ use serde_json::Value;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Barrier};
 use std::thread::{sleep, spawn};
 use std::time::Duration;
@@ -258,6 +259,47 @@ fn idle_streams_hold_up_neither_each_other_nor_a_new_request() {
     assert_eq!(replies[0].rest(), (b"second".to_vec(), true));
     up.kill();
     release.add();
+}
+
+#[test]
+fn two_thousand_streams_stay_open_while_new_requests_are_answered() {
+    const STREAMS: usize = 2000;
+    if !allow_open_files(16_384) {
+        return;
+    }
+    let (opened, feeds) = mpsc::channel();
+    let peer = peer(move |_, _, answer| {
+        let (feed, lines) = mpsc::channel::<&'static str>();
+        opened.send(feed).unwrap();
+        answer.say("first ")?;
+        loop {
+            // On a busy machine, the test can take longer than a stream may be quiet.
+            match lines.recv_timeout(Duration::from_secs(120)) {
+                Ok(line) => answer.say(line)?,
+                Err(RecvTimeoutError::Timeout) => answer.say(".")?,
+                Err(RecvTimeoutError::Disconnected) => return Ok(()),
+            }
+        }
+    });
+    let desk = served("site", &peer, "");
+    let (up, app) = start(&desk);
+    let mut streams = Vec::from_iter((0..STREAMS).map(|_| {
+        let mut reply = app.stream(&format!("/v1/http/web/proxy?{peer}"), &[]);
+        assert_eq!(reply.chunk().unwrap(), b"first ");
+        (reply, feeds.recv().unwrap())
+    }));
+    // This is longer than the default deadline.
+    sleep(Duration::from_secs(35));
+    assert_eq!(app.get("/v1/http/web/hello").status, 200);
+    for place in [0, STREAMS / 2, STREAMS - 1] {
+        let (reply, feed) = &mut streams[place];
+        feed.send("second").unwrap();
+        while !reply.chunk().unwrap().ends_with(b"second") {}
+    }
+    until("all streams, and nothing else", || {
+        (manes(&desk, "agents").json()["agents"][0]["running"] == STREAMS).then_some(())
+    });
+    assert_eq!(up.terminate().code, Some(0));
 }
 
 fn kill_during_streams(kills: u64) {

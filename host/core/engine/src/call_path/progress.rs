@@ -2,9 +2,11 @@
 //! at the same calls.
 
 use super::call::CallPath;
+use crate::content::http::QUIET_MAX;
 use crate::interface::InterfaceFunction;
 use crate::limits::{RENEWALS_MAX, Renewed};
 use manes_format::value::Value;
+use std::time::Duration;
 
 #[derive(Debug, Default)]
 pub(super) struct Progress {
@@ -27,7 +29,7 @@ impl CallPath {
     pub(super) fn note_progress(&mut self) {
         self.progress.renewals += 1;
         if self.progress.renewals <= RENEWALS_MAX {
-            self.renew();
+            self.renew(Duration::ZERO);
         }
     }
 
@@ -38,13 +40,14 @@ impl CallPath {
         piece: Value,
     ) -> wasmtime::Result<()> {
         self.call(function, vec![piece]).await?;
-        self.renew();
+        self.renew(QUIET_MAX);
         self.outward -= std::mem::take(&mut self.progress.stream_reads);
         self.journal.pass_on_in_turn();
         Ok(())
     }
 
-    fn renew(&mut self) {
+    /// The default deadline begins anew after `pause`.
+    fn renew(&mut self, pause: Duration) {
         let Renewed {
             fuel,
             deadline,
@@ -52,7 +55,7 @@ impl CallPath {
         } = self.progress.renewed;
         self.progress.is_fuel_due = fuel;
         if deadline {
-            self.journal.renew_deadline();
+            self.journal.renew_deadline(pause);
         }
         if local_calls {
             self.local = 0;

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// The interface that a server exports.
 pub const INCOMING_HANDLER: &str = "wasi:http/incoming-handler@0.2";
@@ -20,6 +21,8 @@ pub const RESPONSE: &str = "manes:agent/response@0.1";
 pub const HEAD: &str = "head";
 /// Its function that takes the next bytes of the body.
 pub const PIECE: &str = "piece";
+/// The longest time between two pieces of a streamed response.
+pub const QUIET_MAX: Duration = Duration::from_secs(300);
 /// The largest body of a request. In base64 and with its head, it still fits into an event.
 pub const REQUEST_BODY_BYTES_MAX: usize = 700 << 10;
 /// The header in which a server learns the user of its flow. Only the host sets it.

@@ -137,9 +137,10 @@ impl Journal {
         Duration::from_nanos(excused.unwrap_or_default())
     }
 
-    /// Lets none of the time so far count for the deadline.
-    pub(crate) fn renew_deadline(&self) {
-        self.with_stopwatch(|watch, now| watch.set_back(0, now));
+    /// Lets neither the time so far nor the next `pause` count for the deadline.
+    pub(crate) fn renew_deadline(&self, pause: Duration) {
+        let pause = u64::try_from(pause.as_nanos()).unwrap_or(u64::MAX);
+        self.with_stopwatch(|watch, now| watch.set_back(0, now.saturating_add(pause)));
     }
 
     /// Begins a wait that does not count for the deadline if it takes at least `shortest`.

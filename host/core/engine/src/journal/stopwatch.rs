@@ -93,6 +93,16 @@ mod tests {
     }
 
     #[test]
+    fn a_renewal_in_the_future_outlasts_the_waits_before_it() {
+        let mut watch = Stopwatch::new(0);
+        watch.set_back(0, 300);
+        let wait = watch.begin_wait(5);
+        assert_eq!(watch.excused(7), 300);
+        watch.end_wait(wait, true, 9);
+        assert_eq!(watch.excused(400), 300);
+    }
+
+    #[test]
     fn a_renewal_during_a_wait_excuses_all_earlier_time() {
         for (is_excused, expected) in [(true, 9), (false, 7)] {
             let mut watch = Stopwatch::new(0);

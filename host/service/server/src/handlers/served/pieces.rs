@@ -2,7 +2,6 @@
 //!
 //! Only durable records are read, so a client never has a byte that the ledger could lose. The ledger is also the buffer for a slow client.
 
-use super::WAIT_MAX;
 use super::reader::Reader;
 use crate::error::RouteError;
 use crate::principal::Principal;
@@ -11,7 +10,7 @@ use crate::watches::{Subject, Watch, durable_positions};
 use axum::body::Body;
 use futures_util::stream;
 use manes_api::ErrorCode;
-use manes_engine::content::http::{HEAD, RESPONSE, Response};
+use manes_engine::content::http::{HEAD, QUIET_MAX, RESPONSE, Response};
 use manes_engine::recorded::bodies::CallBody;
 use manes_format::cbor::Item;
 use manes_format::ids::ActivationId;
@@ -212,7 +211,7 @@ impl Pieces {
     /// The next bytes, or `None` after the commit.
     async fn next_piece(&mut self) -> io::Result<Option<Vec<u8>>> {
         loop {
-            match timeout(WAIT_MAX, self.next()).await {
+            match timeout(QUIET_MAX, self.next()).await {
                 Ok(Ok(News::Head(_))) => {}
                 Ok(Ok(News::Piece(bytes))) => return Ok(Some(bytes)),
                 Ok(Ok(News::Done)) => return Ok(None),
