@@ -1,7 +1,7 @@
 //! Goal: a server does no work that nobody can read, but abandons no write halfway.
 
 use super::streams::{ended, peer, served};
-use super::{LISTEN, start};
+use super::{LISTEN, allow_open_files, start};
 use crate::cli::cmd::until;
 use crate::cli::desk::Desk;
 use crate::models::mock::{Mock, Reply};
@@ -104,6 +104,28 @@ fn the_next_host_ends_the_streams_and_queued_requests_of_the_last_one() {
     manes(&desk, "resume web").ok();
     let app = DoorClient::new(&up.ready, &app.token);
     assert_eq!(app.get("/v1/http/web/hello").status, 200);
+}
+
+#[test]
+fn the_next_host_also_drops_the_requests_at_the_end_of_a_long_queue() {
+    if !allow_open_files(8192) {
+        return;
+    }
+    let desk = served("site", "127.0.0.1:1", "");
+    let (up, app) = start(&desk);
+    manes(&desk, "pause web").ok();
+    let (line, key) = ("GET /v1/http/web/hello", [("idempotency-key", "k")]);
+    // A host has 1,024 places of a queue in memory.
+    let _clients = Vec::from_iter((0..1030).map(|_| app.begin(line, &[], "")));
+    until_server_has(&desk, 0, 1030);
+    let _patient = app.begin(line, &key, "");
+    until_server_has(&desk, 0, 1031);
+    up.kill();
+    let up = desk.up_with(&LISTEN);
+    until_server_has(&desk, 0, 1);
+    manes(&desk, "resume web").ok();
+    let app = DoorClient::new(&up.ready, &app.token);
+    assert_eq!(app.send(line, &key, "").status, 200);
 }
 
 #[test]

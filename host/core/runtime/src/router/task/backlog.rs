@@ -58,6 +58,7 @@ impl Router {
                 return Err(RouterError::Backlog(name));
             }
             self.state.mark_busy(&name);
+            self.check_refilled(&name, piece.from)?;
         }
         Ok(())
     }

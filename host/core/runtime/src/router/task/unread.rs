@@ -69,6 +69,27 @@ impl Router {
         Ok(())
     }
 
+    /// Drops the unread requests among the events from position `from` on, which have just entered the window of a queue.
+    pub(super) fn check_refilled(&mut self, name: &str, from: u64) -> Result<(), RouterError> {
+        // The requests of this host's clients are checked before the next attempt begins.
+        self.unread.checked = None;
+        if !self.begun || !self.serves(name) {
+            return Ok(());
+        }
+        let agent = self.state.agents.get(name).into_iter();
+        let inherited: Vec<(FlowId, u64)> = agent
+            .flat_map(|agent| agent.queue.nearest())
+            .filter(|queued| (from..self.past).contains(&queued.index))
+            .map(|queued| (queued.flow, queued.index))
+            .collect();
+        for (flow, index) in inherited {
+            if let Some(request) = self.recorded_request(name.to_owned(), flow, index)? {
+                self.end_unread(request, Duration::ZERO)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Ends the streams of a worker that stops, which would otherwise wait for them.
     pub(super) fn end_streams_of(&mut self, worker: u128) -> Result<(), RouterError> {
         for id in self.workers.activations_of(worker) {
