@@ -1,13 +1,29 @@
 //! An open activation: running, waiting, or about to be retried.
 
+use manes_engine::content::http::RESPONSE;
 use manes_engine::recorded::prior_calls::starts_tasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, ThreadId};
-use manes_format::record::CallStatus;
+use manes_format::record::{CallStatus, Envelope, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError};
 use manes_policy::classifier::{Effect, MODELS};
 use manes_policy::function::FunctionId;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
+
+/// True for the record of the head or a piece of a streamed response.
+pub(crate) fn is_streamed(record: &Envelope) -> bool {
+    let function = record.function.as_deref().unwrap_or_default();
+    function.starts_with(RESPONSE)
+}
+
+/// True for the intent of an agent's write, other than a request to a model.
+pub(crate) fn begins_write(record: &Envelope) -> bool {
+    let function = record.function.as_deref().unwrap_or_default();
+    record.kind() == RecordKind::Intent
+        && record.parent.is_none()
+        && record.is_write()
+        && !function.starts_with(MODELS)
+}
 
 /// An event in a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -149,16 +149,17 @@ impl Workers {
         }
     }
 
-    /// True if no worker is running an attempt.
-    pub(super) fn are_idle(&self) -> bool {
-        self.attempts().next().is_none()
+    /// True if no worker is running an attempt, apart from those for which `may_stay` is true.
+    pub(super) fn are_idle(&self, may_stay: impl Fn(&ActivationId) -> bool) -> bool {
+        self.attempts()
+            .all(|attempt| may_stay(&attempt.id.activation))
     }
 
-    /// True if the worker of this process is running no attempt.
-    pub(super) fn is_own_idle(&self) -> bool {
-        self.by_id
-            .values()
-            .all(|state| !state.handle.is_own || state.attempts.is_empty())
+    /// Like [`Self::are_idle`], for the worker of this process.
+    pub(super) fn is_own_idle(&self, may_stay: impl Fn(&ActivationId) -> bool) -> bool {
+        let own = self.by_id.values().filter(|state| state.handle.is_own);
+        own.flat_map(|state| state.attempts.values())
+            .all(|attempt| may_stay(&attempt.id.activation))
     }
 
     /// True if a worker takes new attempts. Its host can also take over.

@@ -17,7 +17,7 @@ use super::state::{RouterAction, RouterState};
 use crate::activation::open_activations::ActivationPhase;
 use crate::activation::undoing::AfterEnd;
 use crate::activation::{ActivationError, HostContext};
-use crate::workers::{AttemptId, WorkerEvent};
+use crate::workers::{AttemptId, STREAMS_GRACE, WorkerEvent};
 use manes_engine::deploy::Deployment;
 use manes_engine::scheduling::slots::Slots;
 use manes_engine::shared::activation_ends::ActivationEnds;
@@ -44,8 +44,6 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Time that running attempts have to end when a host without disk space is stopped.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time that streams have to end when their host stops.
-const STREAMS_GRACE: Duration = Duration::from_secs(10);
 /// Time in which a host that takes over usually begins. That can also take for ever, or wait for a cancelled attempt itself.
 const OFFERS_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of commands that may wait.
@@ -374,23 +372,22 @@ impl Router {
                 || (patience && self.context.ledger.is_stuck()))
     }
 
-    /// True if no attempt runs on this host, apart from streams whose time is over. A stream may never end, so it is left to the
-    /// next host, which cancels it unless its client can join it again.
+    /// True if no attempt runs on this host, apart from streams whose time is over.
     fn has_finished_attempts(&self) -> bool {
-        let is_over = |end| end <= tokio::time::Instant::now();
-        if !self.streams_end.is_some_and(is_over) {
-            return self.running == 0;
-        }
-        let works = self
-            .attempts
-            .keys()
-            .filter_map(|id| self.state.works.get(id));
-        let streams = works.filter(|work| {
-            let deployment = self.prepared.get(&work.deployment);
-            deployment.is_some_and(|deployment| deployment.streams())
-                && self.state.only_streams(work)
-        });
+        let streams = self.attempts.keys().filter(|id| self.is_late_stream(id));
         streams.count() >= self.running as usize
+    }
+
+    /// True for a stream whose time is over, because this host stops. A stream may never end, so it is left to the next host, which
+    /// cancels it unless its client can join it again.
+    fn is_late_stream(&self, id: &ActivationId) -> bool {
+        let is_over = |end| end <= tokio::time::Instant::now();
+        self.streams_end.is_some_and(is_over)
+            && self.state.works.get(id).is_some_and(|work| {
+                let deployment = self.prepared.get(&work.deployment);
+                deployment.is_some_and(|deployment| deployment.streams())
+                    && self.state.only_streams(work)
+            })
     }
 
     fn begin_to_stop(&mut self) {

@@ -29,5 +29,5 @@ mod worker;
 pub use leader::{LeaderError, WorkerEvent, WorkerHandle, WorkerOrder, WorkerSessions};
 pub use message::{AttemptId, Ticket};
 pub use outcomes::{offer_outcomes, receive_outcomes};
-pub(crate) use worker::cores;
+pub(crate) use worker::{STREAMS_GRACE, cores};
 pub use worker::{Worker, WorkerEnd};

@@ -39,6 +39,8 @@ use tokio::task::AbortHandle;
 
 /// The time for which a worker that is leaving waits for a leader, before it gives up its attempts.
 const LEADERLESS_MAX: Duration = Duration::from_secs(5);
+/// Time that streams have to end when their host stops.
+pub(crate) const STREAMS_GRACE: Duration = Duration::from_secs(10);
 const SIMULATED_CORES: u32 = 2;
 
 /// The number of cores by which a host gets attempts. A simulation has the same on every machine.
@@ -239,6 +241,18 @@ impl Worker {
     /// Stops all attempts. A leader continues them from their records.
     pub fn give_up(&self) {
         self.state().attempts.clear();
+    }
+
+    /// Gives up its attempts if all of them are streams, which may never end.
+    fn give_up_streams(&self) {
+        let mut state = self.state();
+        if state
+            .attempts
+            .values()
+            .all(|running| running.link.only_streams())
+        {
+            state.attempts.clear();
+        }
     }
 
     /// Works for the leader at the other end of `stream`, until the connection ends or this future is dropped. Running attempts

@@ -1,15 +1,15 @@
 //! Follows an activation through its records: starts, calls, waits, answers and ends.
 
 use super::RouterState;
-use crate::activation::open_activations::{ActivationPhase, OpenActivation};
+use crate::activation::open_activations::{
+    ActivationPhase, OpenActivation, begins_write, is_streamed,
+};
 use crate::activation::undoing;
-use manes_engine::content::http::RESPONSE;
 use manes_engine::recorded::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
-use manes_format::record::{AnswerStatus, EndStatus, RecordKind};
+use manes_format::record::{AnswerStatus, EndStatus};
 use manes_ledger::Entry;
-use manes_policy::classifier::MODELS;
 use std::cmp::Reverse;
 
 impl RouterState {
@@ -59,16 +59,10 @@ impl RouterState {
         if let Some(work) = work {
             work.lacks_budget = false;
             work.add_call(entry);
-            let envelope = &entry.envelope;
-            let function = envelope.function.as_deref().unwrap_or_default();
-            if function.starts_with(RESPONSE) {
+            if is_streamed(&entry.envelope) {
                 self.flows.note_stream(&work.flow);
             }
-            if envelope.kind() == RecordKind::Intent
-                && envelope.parent.is_none()
-                && envelope.is_write()
-                && !function.starts_with(MODELS)
-            {
+            if begins_write(&entry.envelope) {
                 self.flows.note_write(&work.flow);
             }
         }

@@ -3,9 +3,10 @@
 //! A request that still waits in the queue is dropped. A stream is cancelled, but a request that has written or asked goes on until
 //! its response begins to stream, so it is never abandoned halfway. A plain response that has begun is always finished.
 
-use super::{Router, STREAMS_GRACE};
+use super::Router;
 use crate::activation::undoing::AfterEnd;
 use crate::router::command::{RouterError, ServedRequest};
+use crate::workers::STREAMS_GRACE;
 use manes_engine::content::event::Event;
 use manes_engine::content::http::{Request, SERVE_SETTING};
 use manes_engine::journal::LEFT;
@@ -90,7 +91,7 @@ impl Router {
         Ok(())
     }
 
-    /// Ends the streams of a worker that stops, which would otherwise wait for them.
+    /// Ends the streams of a worker that stops, so that no other host continues them without a client.
     pub(super) fn end_streams_of(&mut self, worker: u128) -> Result<(), RouterError> {
         for id in self.workers.activations_of(worker) {
             let work = self.state.works.get(&id);

@@ -130,15 +130,19 @@ impl Router {
 
     /// True if the attempts on workers do not need this host any more: they have ended, or another host will take over.
     pub(super) fn may_leave_workers(&self) -> bool {
-        self.workers.are_idle()
-            || (self.hands_over && self.workers.are_available() && self.workers.is_own_idle())
+        self.workers.are_idle(|id| self.is_late_stream(id))
+            || (self.hands_over && self.workers.are_available() && self.is_own_worker_idle())
+    }
+
+    fn is_own_worker_idle(&self) -> bool {
+        self.workers.is_own_idle(|id| self.is_late_stream(id))
     }
 
     /// Tells a host that hands over when it can stop without holding up new work.
     pub(super) fn check_handover(&mut self) {
         if self.hands_over
             && (!self.workers.are_available()
-                || (self.has_finished_attempts() && self.workers.is_own_idle()))
+                || (self.has_finished_attempts() && self.is_own_worker_idle()))
         {
             self.handed_over = None;
         }

@@ -2,7 +2,7 @@
 
 use super::deployments::Refusal;
 use super::link::AttemptLink;
-use super::{RunningAttempt, Worker, WorkerEnd};
+use super::{RunningAttempt, STREAMS_GRACE, Worker, WorkerEnd};
 use crate::activation::undoing::AfterEnd;
 use crate::activation::{self, ActivationError, Executed};
 use crate::proof::{ProofError, ProvenTasks};
@@ -23,7 +23,7 @@ use tokio::time::{Instant, interval_at};
 
 /// The time after which a worker tries an agent again, because its files or credentials may have arrived.
 const RETRY: Duration = Duration::from_secs(30);
-/// The interval of checks while attempts wait for room. Memory that becomes free is not reported.
+/// The interval of checks while attempts wait for room, or the worker leaves. Memory that becomes free is not reported.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A request to prepare a deployment, with the name of its agent and the result. These are missing if it is not active.
@@ -68,13 +68,17 @@ impl Connection {
     pub(super) async fn run(mut self, mut incoming: Incoming<ToWorker>) -> WorkerEnd {
         let mut leaving = self.worker.leaving.clone();
         let mut retries = interval_at(Instant::now() + RETRY, RETRY);
-        let mut has_said = false;
+        let mut streams_end: Option<Instant> = None;
         loop {
             self.prepare_next();
             self.begin_queued();
             if *leaving.borrow_and_update() {
-                if !std::mem::replace(&mut has_said, true) {
+                if streams_end.is_none() {
+                    streams_end = Some(Instant::now() + STREAMS_GRACE);
                     self.outgoing.send(FromWorker::Leaving);
+                }
+                if streams_end.is_some_and(|end| end <= Instant::now()) {
+                    self.worker.give_up_streams();
                 }
                 if self.worker.is_idle() {
                     return WorkerEnd::Left;
@@ -89,9 +93,9 @@ impl Connection {
                 },
                 _ = retries.tick() => self.unprepared.extend(self.refused.drain().map(|(_, message)| message)),
                 Ok(()) = leaving.changed() => {}
-                () = self.worker.ended.notified(), if has_said => {}
+                () = self.worker.ended.notified(), if streams_end.is_some() => {}
                 () = self.worker.slots.freed() => {}
-                () = tokio::time::sleep(CHECK_INTERVAL), if !self.queue.is_empty() => {}
+                () = tokio::time::sleep(CHECK_INTERVAL), if !self.queue.is_empty() || streams_end.is_some() => {}
             }
         }
     }
@@ -206,6 +210,7 @@ impl Connection {
         let slot = self.worker.slots.begin(&deployment.name, slots);
         if deployment.streams() {
             slot.expect_streams();
+            link.expect_stream(&task);
         }
         task.shared.slot = slot.clone();
         task.shared

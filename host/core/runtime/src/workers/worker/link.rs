@@ -1,5 +1,7 @@
 //! The link between an attempt on a worker and the host that leads at the moment. It keeps all that a later leader has to learn.
 
+use crate::activation::AttemptTask;
+use crate::activation::open_activations::{begins_write, is_streamed};
 use crate::workers::message::{
     AttemptId, AttemptMessage, CallTarget, FromWorker, Hold, Offer, Progress, Reply, Request,
     Ticket,
@@ -13,7 +15,7 @@ use manes_engine::shared::leader::{BudgetChoice, BudgetRequest, Leader};
 use manes_engine::shared::live_text::DraftReader;
 use manes_engine::shared::spending::{CallCharge, CostRange, Reservation};
 use manes_format::ids::Digest;
-use manes_format::record::{Record, RecordKind};
+use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::{Appended, BoxFuture, LedgerError, RecordSink};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Grants;
@@ -57,6 +59,23 @@ struct LinkState {
     open_writes: BTreeSet<Digest>,
     /// The task of an attempt that was given up during such a write.
     finishing: Option<AbortHandle>,
+    /// `None` unless its agent is a server that streams.
+    response: Option<ResponseProgress>,
+}
+
+/// How far a server has come with a response.
+#[derive(Debug)]
+struct ResponseProgress {
+    has_streamed: bool,
+    /// True if it has written or asked.
+    has_acted: bool,
+}
+
+impl ResponseProgress {
+    fn add(&mut self, record: &Envelope) {
+        self.has_streamed |= is_streamed(record);
+        self.has_acted |= begins_write(record);
+    }
 }
 
 impl Progress {
@@ -164,11 +183,32 @@ impl AttemptLink {
             is_closed: false,
             open_writes: BTreeSet::new(),
             finishing: None,
+            response: None,
         })))
     }
 
     fn state(&self) -> MutexGuard<'_, LinkState> {
         self.0.lock()
+    }
+
+    /// Notes that the agent of `task` is a server that streams.
+    pub(super) fn expect_stream(&self, task: &AttemptTask) {
+        let mut response = ResponseProgress {
+            has_streamed: false,
+            has_acted: !task.earlier.is_empty(),
+        };
+        let calls = task.begun.iter().flat_map(|begun| &begun.calls);
+        for entry in task.earlier.iter().chain(calls) {
+            response.add(&entry.envelope);
+        }
+        self.state().response = Some(response);
+    }
+
+    /// True for a stream whose end abandons nothing halfway: its response has begun, or it has neither written nor asked.
+    pub(super) fn only_streams(&self) -> bool {
+        let state = self.state();
+        let response = state.response.as_ref();
+        response.is_some_and(|response| response.has_streamed || !response.has_acted)
     }
 
     /// Sends a message that a later leader does not need.
@@ -246,6 +286,9 @@ impl AttemptLink {
         if let Request::Append(records) = &request {
             for (_, record) in records.iter().filter_map(RecordMessage::head) {
                 state.open_writes.remove(&record.cause.unwrap_or_default());
+                if let Some(response) = &mut state.response {
+                    response.add(&record);
+                }
             }
         }
         state.finishing.take().inspect(AbortHandle::abort);
