@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 /// Version of the stored values. It changes with every stored type and with the meaning of its
 /// values.
-const VERSION: u32 = 20;
+const VERSION: u32 = 21;
 /// Bytes before a stored value: the version and a checksum.
 const HEAD_BYTES: usize = 4 + 8;
 

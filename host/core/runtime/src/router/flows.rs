@@ -29,6 +29,8 @@ struct OpenFlow {
     has_written: bool,
     /// True once its response has begun to stream.
     has_streamed: bool,
+    /// True if it began after a restore, and may also have run in the lost records.
+    is_repeated: bool,
 }
 
 impl OpenFlows {
@@ -59,6 +61,16 @@ impl OpenFlows {
         if let Some(open) = self.open.get_mut(flow) {
             open.has_streamed = true;
         }
+    }
+
+    pub(super) fn note_repetition(&mut self, flow: &FlowId) {
+        if let Some(open) = self.open.get_mut(flow) {
+            open.is_repeated = true;
+        }
+    }
+
+    pub(super) fn is_repeated(&self, flow: &FlowId) -> bool {
+        self.open.get(flow).is_some_and(|open| open.is_repeated)
     }
 
     pub(super) fn has_streamed(&self, flow: &FlowId) -> bool {

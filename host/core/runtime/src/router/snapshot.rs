@@ -36,8 +36,11 @@ pub(super) fn take(
     else {
         return Ok(state.apply(entry));
     };
-    let (mut found, mut own) = (None, Vec::new());
+    let (mut root, mut found, mut own) = (None, None, Vec::new());
     records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |record| {
+        if record.envelope.kind() == RecordKind::Event && record.envelope.cause.is_none() {
+            root = Some(record.clone());
+        }
         let record = Entry {
             body: None,
             ..record
@@ -55,6 +58,10 @@ pub(super) fn take(
         Some(event) if kind == RecordKind::Retry => state.retry(entry, &event, &own),
         Some(event) => state.requeue(entry, &event),
         None => drop(state.apply(entry)),
+    }
+    // The state has forgotten the flow if it had ended.
+    if let Some(root) = root {
+        state.note_repetition(flow, &root);
     }
     Ok(Vec::new())
 }

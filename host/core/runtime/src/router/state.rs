@@ -109,8 +109,6 @@ pub struct RouterState {
     /// Dead letters that were requeued. The dead letters themselves are only in the ledger, because
     /// there may be very many.
     requeued: HashSet<ActivationId>,
-    /// Flows that began after a restore, and may also have run in its lost records. They stay here, because a flow can continue after its end.
-    repeated: HashSet<FlowId>,
     flows: OpenFlows,
     /// The amounts that agents have used. The running attempts change them too.
     pub spending: SharedSpending,
@@ -156,7 +154,6 @@ impl RouterState {
             joining: BinaryHeap::new(),
             asking: BTreeSet::new(),
             requeued: HashSet::new(),
-            repeated: HashSet::new(),
             flows: OpenFlows::default(),
             spending: SharedSpending::default(),
             tasks: SharedTasks::default(),
@@ -624,7 +621,7 @@ impl RouterState {
     #[must_use]
     pub fn is_restored(&self, work: &OpenActivation) -> bool {
         self.root_of(&work.flow).unwrap_or(work.index) < self.restored_at
-            || self.repeated.contains(&work.flow)
+            || self.flows.is_repeated(&work.flow)
     }
 
     /// True if the event that started an open flow has a user.

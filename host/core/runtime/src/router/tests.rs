@@ -8,7 +8,7 @@ use super::state::RouterState;
 use crate::activation::open_activations::ActivationPhase;
 use crate::ledger_builder::{FLOW, LedgerBuilder};
 use manes_engine::journal::LEFT;
-use manes_format::ids::{ActivationId, Digest, FlowId};
+use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_format::next_step::NextStep;
 use manes_format::record::{EndStatus, Envelope, RecordKind};
 use manes_ledger::Entry;
@@ -190,5 +190,40 @@ fn of_a_cancel_and_an_answer_the_first_counts() {
             );
             assert_eq!(answered, first == RecordKind::Answer);
         }
+    }
+}
+
+#[test]
+fn a_run_that_a_restore_may_repeat_is_forgotten_at_its_end_and_known_to_its_dead_letter() {
+    for kind in [RecordKind::Requeue, RecordKind::Retry] {
+        let mut ledger = LedgerBuilder::default();
+        ledger.agent("a", "x");
+        ledger.add(Envelope::new(RecordKind::Restore, 0), None);
+        let planned = Envelope {
+            flow: Some(FLOW),
+            event: Some(EventKey([9; 32])),
+            topic: Some("x".to_owned()),
+            principal: Some("schedule/daily".to_owned()),
+            ..Envelope::new(RecordKind::Event, 0)
+        };
+        let event = ledger.add(planned, None);
+        let start = ledger.start(&event, "a");
+        let restored = |state: &RouterState| {
+            Vec::from_iter(state.works.iter().map(|work| state.is_restored(work)))
+        };
+        let mut state = reader(&ledger);
+        assert_eq!(restored(&state), [true]);
+        ledger.end(&start, EndStatus::Fault);
+        read(&mut state, &ledger);
+        assert_eq!(state.take_ended(), [FLOW]);
+        assert!(!format!("{state:?}").contains(&format!("{FLOW:?}")));
+        let again = Envelope {
+            kind: kind.number(),
+            generation: Some(u64::from(kind == RecordKind::Requeue)),
+            ..(*start.envelope).clone()
+        };
+        ledger.add(again, None);
+        read(&mut state, &ledger);
+        assert_eq!(restored(&state), [true]);
     }
 }

@@ -43,10 +43,10 @@ pub fn is_repetition(entry: &Entry, restored_ns: u64) -> bool {
 }
 
 impl RouterState {
-    /// Notes an event that the lost records of a restore may have handled too.
-    fn note_repetition(&mut self, flow: FlowId, entry: &Entry) {
+    /// Marks an open flow if the lost records of a restore may have handled this event of it too.
+    pub fn note_repetition(&mut self, flow: FlowId, entry: &Entry) {
         if is_repetition(entry, self.restored_ns) {
-            self.repeated.insert(flow);
+            self.flows.note_repetition(&flow);
         }
     }
 
