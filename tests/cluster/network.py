@@ -10,7 +10,7 @@ from typing import Any
 
 LOOPBACK = "127.0.0.1"
 # The kernel gives higher ports to clients, which could take the port of a killed process.
-PORTS = iter(random.sample(range(27000, 32000), 5000))
+PORTS = iter(random.sample(range(27000, 32000), 5000) * 20)
 
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 

@@ -11,6 +11,7 @@ mod cluster;
 mod deadlines;
 mod decisions;
 mod disks;
+mod edges;
 mod forget;
 mod memory;
 mod overlap;
