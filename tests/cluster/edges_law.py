@@ -131,14 +131,16 @@ def of_source(facts: Facts) -> Iterator[Fault]:
     if skipped := [message.name for message in missing if message.subject in facts.left]:
         yield Fault("skipped message", f"the source still has {skipped}, which are no events", may_pass=True)
     gone = [message for message in missing if message.subject not in facts.left]
-    reported = sum(json.loads(letter.data)["messages"] for letter in letters if letter.topic == LOSS)
+    losses = [json.loads(letter.data) for letter in letters if letter.topic == LOSS]
+    reported = sum(loss["messages"] for loss in losses)
     # Nobody can count the messages of a stream that no longer exists, so a warning has to do for them.
     owed = [message.name for message in gone if message.life == facts.source_life or not facts.has_warned]
     if reported < len(owed):
         yield Fault("silent loss", f"{owed} are gone, and {reported} losses are reported", may_pass=True)
     # Nor can anybody tell the subjects of messages that are gone.
     unwanted = [message for message in facts.messages if not message.is_wanted and message.subject not in facts.left]
-    if reported > len(gone) + len(unwanted) * facts.project.is_filtered:
+    # A report may say that some of its messages can be events whose note a crash or a backup has missed.
+    if reported - sum(loss["may_be_events"] for loss in losses) > len(gone) + len(unwanted) * facts.project.is_filtered:
         yield Fault("invented loss", f"{reported} losses are reported, but only {[m.name for m in gone]} are lost")
 
 

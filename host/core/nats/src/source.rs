@@ -2,21 +2,24 @@
 
 use super::duty::Duty;
 use super::gathering::Window;
-use super::message::{PRINCIPAL, submitter};
+use super::message::{PRINCIPAL, SUBJECT, submitter};
+use super::outgoing::WINDOW;
 use super::partitions;
 use manes_cluster::{
     IncomingEvent, IncomingEvents, LastRestore, LostMessages, ServerError, SharedLedger,
     SourcePosition, SourceProgress, StreamLook, StreamReading, StreamStart, StreamSurvey,
     UserServer,
 };
-use manes_engine::content::event::EventContent;
+use manes_engine::content::event::{Event, EventContent, KEPT};
 use manes_engine::recorded::bodies::MemoryBody;
+use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
-use manes_ledger::{LedgerError, RecordQuery};
+use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_policy::grants::Edition;
 use manes_runtime::host::{Host, Submission};
 use manes_runtime::manifest::{Manifest, NatsInput, NatsStart};
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -89,17 +92,43 @@ pub fn with_position(
     Ok(names)
 }
 
-async fn read_position(
-    host: &Host,
-    submitter: &str,
-) -> Result<Option<SourcePosition>, ServerError> {
+/// A position in the ledger. It considers no message whose event has the record `records` or a later one.
+#[derive(Serialize, Deserialize)]
+struct Note {
+    #[serde(flatten)]
+    position: SourcePosition,
+    records: u64,
+}
+
+async fn read_note(host: &Host, submitter: &str) -> Result<Option<Note>, ServerError> {
     if !host.memory().is_used().await.map_err(ServerError::new)? {
         return Ok(None);
     }
     let entries = host.memory().entries().await.map_err(ServerError::new)?;
     let stored = entries.get(&key(submitter)).map_err(ServerError::new)?;
-    let position = stored.map(|entry| serde_json::from_str::<SourcePosition>(&entry.value));
-    position.transpose().map_err(ServerError::new)
+    let note = stored.map(|entry| serde_json::from_str(&entry.value));
+    note.transpose().map_err(ServerError::new)
+}
+
+/// The number of messages that have become events or dead letters from the record `next` on.
+async fn count_events(host: &Host, submitter: &str, mut next: u64) -> Result<u64, ServerError> {
+    let is_of_message = |entry: &&Entry| {
+        let envelope = &entry.envelope;
+        let has_subject = |letter: Event| letter.content.extensions.contains_key(SUBJECT);
+        envelope.kind() == RecordKind::Event
+            && envelope.principal.as_deref() == Some(submitter)
+            && (envelope.agent.as_deref() != Some(KEPT)
+                || Event::delivered(entry).is_some_and(has_subject))
+    };
+    let (ledger, mut count) = (host.ledger(), 0);
+    let end = *ledger.ordered().borrow();
+    while next < end {
+        let entries = ledger.read(next, WINDOW).map_err(ServerError::new)?;
+        count += entries.iter().filter(is_of_message).count() as u64;
+        next = entries.last().map_or(end, |last| last.index + 1);
+        tokio::task::yield_now().await;
+    }
+    Ok(count)
 }
 
 /// Returns when the position and all earlier records are durable. It writes nothing while a host of the last release may take over,
@@ -112,7 +141,11 @@ async fn write_position(
     if host.manifest().edition != Edition::Current {
         return Ok(());
     }
-    let value = serde_json::to_string(position).map_err(ServerError::new)?;
+    let note = Note {
+        position: position.clone(),
+        records: *host.ledger().ordered().borrow(),
+    };
+    let value = serde_json::to_string(&note).map_err(ServerError::new)?;
     let written = host.write_memory(key(submitter), Some(value), None, "host");
     written.await.map_err(ServerError::new)?;
     let records = *host.ledger().ordered().borrow();
@@ -168,8 +201,8 @@ impl<'a> Source<'a> {
         let submitter = submitter(name);
         let survey = server.survey(reading).await?;
         end_removal(host, name, !survey.is_unread(None)).await?;
-        let noted = read_position(host, &submitter).await?;
-        if survey.is_unread(noted.as_ref()) {
+        let noted = read_note(host, &submitter).await?;
+        if survey.is_unread(noted.as_ref().map(|note| &note.position)) {
             server.check_start(reading).await?;
         }
         let start = reading.start.unwrap_or(StreamStart::All);
@@ -187,11 +220,7 @@ impl<'a> Source<'a> {
         shared: &SharedLedger,
     ) -> Result<Self, ServerError> {
         let survey = shared.survey_incoming().await?;
-        let mut noted = read_position(host, PRINCIPAL).await?;
-        // A ledger that gets no messages needs no record about them.
-        if noted.is_none() && survey.is_unused() {
-            noted = Some(survey.resume(None, StreamStart::All, last_restore(host).await?));
-        }
+        let noted = read_note(host, PRINCIPAL).await?;
         let (source, position) =
             Self::resume(host, PRINCIPAL.to_owned(), survey, noted, StreamStart::All).await?;
         source.survey.rewind(&position).await?;
@@ -203,12 +232,19 @@ impl<'a> Source<'a> {
         host: &'a Host,
         submitter: String,
         survey: Box<StreamSurvey>,
-        noted: Option<SourcePosition>,
+        noted: Option<Note>,
         start: StreamStart,
     ) -> Result<(Self, SourcePosition), ServerError> {
         let restore = last_restore(host).await?;
-        let position = survey.resume(noted.clone(), start, restore);
-        if noted.as_ref() != Some(&position) {
+        let mut known = noted.as_ref().map(|note| note.position.clone());
+        if let (Some(known), Some(note)) = (&mut known, &noted)
+            && survey.may_be_ahead(known)
+        {
+            let events = count_events(host, &submitter, note.records).await?;
+            survey.catch_up(known, events, restore);
+        }
+        let position = survey.resume(known, start, restore);
+        if noted.is_none_or(|note| note.position != position) {
             write_position(host, &submitter, &position).await?;
         }
         let source = Self {
@@ -326,6 +362,7 @@ impl<'a> Source<'a> {
             id,
             stream,
             count,
+            doubtful,
             is_exact,
         } = &loss;
         // The lost records of partition 0 would tell which messages it has moved to the others.
@@ -333,17 +370,18 @@ impl<'a> Source<'a> {
         let may_have_moved = own.is_divided() && own.number == 0 && self.restored_ns > 0;
         let why = format!(
             "{}{count} messages have left the stream {stream} without being events of this ledger; let their senders repeat them",
-            if *is_exact && !may_have_moved {
+            if *is_exact && *doubtful == 0 && !may_have_moved {
                 ""
             } else {
                 "up to "
             }
         );
+        let data = json!({ "stream": stream, "messages": count, "may_be_events": doubtful });
         let letter = Submission {
             submitter: self.submitter.clone(),
             id: id.clone(),
             topic: "lost".to_owned(),
-            content: EventContent::json(json!({ "stream": stream, "messages": count }).to_string()),
+            content: EventContent::json(data.to_string()),
         };
         let kept = self.host.keep_message(letter, &why).await;
         kept.map_err(ServerError::new)?;

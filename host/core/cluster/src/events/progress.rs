@@ -30,6 +30,9 @@ pub struct SourcePosition {
     pub(super) must_rewind: bool,
     /// The messages that are gone, and that nobody has been told about.
     pub(super) lost: u64,
+    /// So many of the messages from `end` up to `unnoted_end` may be events that a host recorded after its last note.
+    pub(super) unnoted: u64,
+    pub(super) unnoted_end: u64,
 }
 
 impl SourcePosition {
@@ -57,6 +60,8 @@ pub struct LostMessages {
     pub id: String,
     pub stream: String,
     pub count: u64,
+    /// So many of them may have become events after all.
+    pub doubtful: u64,
     /// False if some of them may have had subjects that are not read.
     pub is_exact: bool,
 }
@@ -96,6 +101,9 @@ impl SourceProgress {
         }
         position.end = position.end.max(sequence + 1);
         position.delivery = position.delivery.max(delivery);
+        if position.lost == 0 && position.end >= position.unnoted_end {
+            position.unnoted = 0;
+        }
         // A repetition can cross the confirmation of its message, which would then seem to have vanished.
         let first = *self.first.get_or_insert(sequence);
         if sequence < first || self.newest.is_none_or(|(newest, _)| sequence > newest) {
@@ -157,6 +165,7 @@ impl SourceProgress {
             ),
             stream: position.stream.clone(),
             count: position.lost,
+            doubtful: position.lost.min(position.unnoted),
             is_exact: self.is_exact,
         })
     }
@@ -164,6 +173,7 @@ impl SourceProgress {
     /// Notes that a loss is in the ledger.
     pub const fn report(&mut self, loss: &LostMessages) {
         self.position.lost = self.position.lost.saturating_sub(loss.count);
+        self.position.unnoted = self.position.unnoted.saturating_sub(loss.doubtful);
     }
 
     #[must_use]

@@ -102,6 +102,37 @@ impl StreamSurvey {
         self.consumer.is_none() && noted.is_none_or(|noted| noted.stream != self.info.config.name)
     }
 
+    /// False if the consumer has delivered nothing since `noted`, or if that position belongs to another stream.
+    #[must_use]
+    pub fn may_be_ahead(&self, noted: &SourcePosition) -> bool {
+        let is_same =
+            noted.stream == self.info.config.name && noted.end <= self.info.state.last_sequence + 1;
+        is_same
+            && match &self.consumer {
+                Some(consumer) => consumer.delivered.consumer_sequence > noted.delivery,
+                None => noted.created_ns == nanos(self.info.created),
+            }
+    }
+
+    /// Adds the events that the last host has recorded after its last note, so that their messages count as no loss when they are gone.
+    pub fn catch_up(&self, noted: &mut SourcePosition, events: u64, restore: LastRestore) {
+        let delivered = self.consumer.as_ref().map(|consumer| &consumer.delivered);
+        let last = delivered.map_or(self.info.state.last_sequence, |last| last.stream_sequence);
+        let deliveries = delivered.map_or(0, |last| last.consumer_sequence);
+        let new = deliveries.saturating_sub(noted.delivery);
+        // Only the number of the events is known, so it tells which messages they are only if it covers all deliveries.
+        if new > 0 && events == new + noted.waiting && restore.record == noted.restored_at {
+            if self.is_exact() {
+                noted.lost += (last + 1).saturating_sub(noted.end + new);
+            }
+            noted.end = noted.end.max(last + 1);
+            (noted.delivery, noted.waiting) = (deliveries, 0);
+        } else if events > 0 {
+            noted.unnoted += events;
+            noted.unnoted_end = last + 1;
+        }
+    }
+
     /// The position from which to continue. It must be in the ledger before the consumer is changed.
     #[must_use]
     pub fn resume(
@@ -261,7 +292,7 @@ impl StreamSurvey {
             position.next = position.next.min(position.end);
             position.reread_end = position.reread_end.min(position.end);
         }
-        position.waiting = 0;
+        (position.waiting, position.unnoted) = (0, 0);
         is_fresh
     }
 
@@ -277,12 +308,6 @@ impl StreamSurvey {
                 start_sequence: position.next.max(1),
             },
         })
-    }
-
-    /// True if the stream has never had a message.
-    #[must_use]
-    pub const fn is_unused(&self) -> bool {
-        self.info.state.last_sequence == 0
     }
 
     /// Removes the consumer of a work queue if it is ahead of `position`.
