@@ -69,7 +69,8 @@ impl Service {
             host.kill();
         }
         let mut lost = Vec::new();
-        for number in 0..count {
+        // Partition 0 comes last, so the others are already restored when it is.
+        for number in (0..count).rev() {
             let stream = format!("$JS.API.STREAM.DELETE.MANES_shop~{number}");
             self.server.client().inquire(stream.trim_end_matches("~0"));
             let old = &self.desks[number];

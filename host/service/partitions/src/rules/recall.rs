@@ -92,11 +92,7 @@ impl Knowledge {
         if noted(host, CHECKED).await? == Some(restored_at.to_string()) {
             return Ok(());
         }
-        let time_of = |record: u64| {
-            let entry = host.ledger().read(record, 1).map_err(api_error)?.pop();
-            Ok::<u64, ApiError>(entry.map_or(0, |entry| entry.envelope.time_ns))
-        };
-        let backup_ns = time_of(restored_at.saturating_sub(1))?;
+        let backup_ns = time_of_backup(host, restored_at).map_err(api_error)?;
         let is_witness = self.restored_ns < backup_ns && !self.all_tokens.is_empty();
         if !is_witness && !is_last {
             return Ok(());
@@ -170,4 +166,19 @@ impl Knowledge {
         }
         Ok(())
     }
+}
+
+/// The time of a backup's last record. `manes copy` begins to lead before it records the restore, so such records do not count.
+fn time_of_backup(host: &Host, restored_at: u64) -> Result<u64, LedgerError> {
+    for record in (0..restored_at).rev() {
+        if let Some(entry) = host.ledger().read(record, 1)?.pop()
+            && !matches!(
+                entry.envelope.kind(),
+                RecordKind::Lead | RecordKind::Key | RecordKind::Keyring | RecordKind::Restore
+            )
+        {
+            return Ok(entry.envelope.time_ns);
+        }
+    }
+    Ok(0)
 }
