@@ -75,7 +75,7 @@ pub struct VerifyRequest {
     pub checkpoints: Vec<String>,
 }
 
-/// Which content to erase. One request erases the content in one segment of the ledger.
+/// Which content to erase. One request erases the content in some segments of the ledger.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CompactRequest {

@@ -58,7 +58,7 @@ fn audit(folders: &LedgerFolders, checkpoints: Vec<String>) -> Result<Value, Rou
     Ok(audited.map_or_else(|finding| finding.to_json(), |report| report.to_json()))
 }
 
-/// Erases the content of old flows in one segment.
+/// Erases the content of old flows in some segments.
 pub(crate) async fn compact(
     State(state): State<LedgerState>,
     Principal {

@@ -237,7 +237,7 @@ impl HostClient {
             .await
     }
 
-    /// Erases the content of old flows in one segment.
+    /// Erases the content of old flows in some segments.
     pub(crate) async fn compact(&self, request: &CompactRequest) -> anyhow::Result<CompactionStep> {
         self.post("/v1/compact", request).await
     }
