@@ -75,6 +75,9 @@ const BODY_PIECE_BYTES: usize = 16 << 10;
 /// writes.
 const BODY_GATHERED_BYTES: usize = 64 << 10;
 
+/// The largest body that is collected for the comparison with a recorded request. The records of an attempt hold less.
+const COMPARED_BODY_BYTES_MAX: usize = 128 << 20;
+
 /// Lets a server recognise a request that it has already answered.
 const IDEMPOTENCY_KEY: http::HeaderName = http::HeaderName::from_static("idempotency-key");
 
@@ -241,6 +244,24 @@ fn with_trailers(body: Bytes, trailers: Option<HeaderMap>) -> WasiBody {
     StreamBody::new(stream::iter(frames.map(Ok::<_, Error>))).boxed_unsync()
 }
 
+/// The whole body of a request and its trailers, for the comparison with a recorded one.
+async fn collect_body(mut body: WasiBody) -> Result<(Bytes, Option<HeaderMap>), Error> {
+    let (mut all, mut trailers) = (BytesMut::new(), None);
+    while let Some(frame) = body.frame().await {
+        match frame?.into_data() {
+            Ok(data) if all.len() + data.len() > COMPARED_BODY_BYTES_MAX => {
+                return Err(Error::InternalError(Some(format!(
+                    "the body of this request is larger than {} MiB, so it cannot be compared with the recorded ones",
+                    COMPARED_BODY_BYTES_MAX >> 20
+                ))));
+            }
+            Ok(data) => all.extend_from_slice(&data),
+            Err(frame) => trailers = frame.into_trailers().ok(),
+        }
+    }
+    Ok((all.freeze(), trailers))
+}
+
 /// Waits for the body of a request. A guest that has announced its length may wait for the response before it finishes the body.
 /// HTTP/1.1 has no trailers after such a body.
 async fn with_whole_body(
@@ -336,9 +357,7 @@ impl WasiHttpHooks for Dialler {
             let mut real = self.clone();
             return Box::new(async move {
                 let (head, body) = request.into_parts();
-                let collected = body.collect().await?;
-                let trailers = collected.trailers().cloned();
-                let body = collected.to_bytes();
+                let (body, trailers) = collect_body(body).await?;
                 let request =
                     http::Request::from_parts(head, with_trailers(body.clone(), trailers));
                 let method = writes_by(&request, &body);
