@@ -106,9 +106,9 @@ pub struct RouterState {
     joining: BinaryHeap<Reverse<(u64, u64, ActivationId)>>,
     /// Activations that wait for people. Some of them may have continued.
     asking: BTreeSet<ActivationId>,
-    /// Dead letters that were requeued. The dead letters themselves are only in the ledger, because
+    /// The last dead letters that were requeued. The dead letters themselves are only in the ledger, because
     /// there may be very many.
-    requeued: HashSet<ActivationId>,
+    requeued: VecDeque<ActivationId>,
     flows: OpenFlows,
     /// The amounts that agents have used. The running attempts change them too.
     pub spending: SharedSpending,
@@ -153,7 +153,7 @@ impl RouterState {
             due: BinaryHeap::new(),
             joining: BinaryHeap::new(),
             asking: BTreeSet::new(),
-            requeued: HashSet::new(),
+            requeued: VecDeque::new(),
             flows: OpenFlows::default(),
             spending: SharedSpending::default(),
             tasks: SharedTasks::default(),

@@ -227,3 +227,30 @@ fn a_run_that_a_restore_may_repeat_is_forgotten_at_its_end_and_known_to_its_dead
         assert_eq!(restored(&state), [true]);
     }
 }
+
+#[test]
+fn a_second_requeue_of_a_dead_letter_has_no_effect() {
+    let mut ledger = LedgerBuilder::default();
+    ledger.agent("a", "x");
+    let event = Envelope {
+        flow: Some(FLOW),
+        event: Some(EventKey([9; 32])),
+        topic: Some("x".to_owned()),
+        ..Envelope::new(RecordKind::Event, 0)
+    };
+    let event = ledger.add(event, None);
+    let start = ledger.start(&event, "a");
+    ledger.end(&start, EndStatus::Fault);
+    // The generations differ, so that a second activation would show.
+    for generation in [1, 2] {
+        let requeue = Envelope {
+            kind: RecordKind::Requeue.number(),
+            generation: Some(generation),
+            ..(*start.envelope).clone()
+        };
+        ledger.add(requeue, None);
+    }
+    let state = reader(&ledger);
+    let generations = Vec::from_iter(state.works.iter().map(|work| work.generation));
+    assert_eq!(generations, [1]);
+}

@@ -6,13 +6,19 @@ use manes_format::ids::ActivationId;
 use manes_format::record::{AnswerStatus, RecordKind};
 use manes_ledger::Entry;
 
+/// The number of requeued letters that the router remembers. A host refuses a second requeue once the first is durable, so a
+/// repetition follows it closely.
+const REQUEUED_MAX: usize = 1024;
+
 impl RouterState {
     /// Requeues the dead letter of `event`.
     pub fn requeue(&mut self, entry: &Entry, event: &Entry) {
         let letter = entry.envelope.activation;
         if let Some(work) = self.activation_after(entry, event)
-            && letter.is_some_and(|letter| self.requeued.insert(letter))
+            && let Some(letter) = letter.filter(|letter| !self.requeued.contains(letter))
         {
+            self.requeued.truncate(REQUEUED_MAX - 1);
+            self.requeued.push_front(letter);
             self.reopen(work, entry, event);
         }
     }
