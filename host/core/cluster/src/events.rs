@@ -10,11 +10,13 @@ mod outgoing;
 mod progress;
 mod publisher;
 mod pull;
+mod reader;
 mod survey;
 mod user_server;
 
 pub use outgoing::OutgoingEvents;
 pub use publisher::{FailedBatch, OutgoingMessage, Publisher};
+pub use reader::StreamReader;
 pub use user_server::{StreamReading, UserServer};
 
 pub use progress::{LostMessages, SourcePosition, SourceProgress, StreamLook};

@@ -90,7 +90,7 @@ pub use connection::RemoteListener;
 pub use error::ClusterError;
 pub use events::{
     FailedBatch, IncomingEvent, IncomingEvents, OutgoingEvents, OutgoingMessage, Publisher,
-    StreamReading, UserServer,
+    StreamReader, StreamReading, UserServer,
 };
 pub use events::{
     LastRestore, LostMessages, SourcePosition, SourceProgress, StreamLook, StreamStart,

@@ -1,8 +1,10 @@
 //! Publishes the durable events of the ledger, in the order of their records.
 
 use super::message::PRINCIPAL;
+use super::source::last_restore;
+use super::stored::{Lookup, Stored, root_of};
 use crate::cloud_events;
-use manes_cluster::{OutgoingEvents, ServerError, SharedLedger};
+use manes_cluster::{LastRestore, OutgoingEvents, ServerError, SharedLedger};
 use manes_engine::content::event::{Event, KEPT, RECIPIENT};
 use manes_format::record::{Envelope, RecordKind};
 use manes_ledger::{Entry, Ledger};
@@ -116,16 +118,39 @@ pub(super) async fn publish_all(
     batch: Option<usize>,
 ) -> Result<Infallible, ServerError> {
     let ledger = &**host.ledger();
+    let restore = last_restore(host).await?;
     let (outgoing, next) = shared.outgoing_events(ledger, batch).await?;
-    publish(ledger, AllEvents { host, outgoing }, next).await
+    let target = AllEvents {
+        host,
+        outgoing,
+        restore,
+        stored: Box::default(),
+    };
+    publish(ledger, target, next).await
 }
 
 struct AllEvents<'a> {
     host: &'a Host,
     outgoing: OutgoingEvents,
+    restore: LastRestore,
+    stored: Box<Stored>,
 }
 
 impl AllEvents<'_> {
+    /// True if the stream has got this event from the records that a restore has lost. Its message keeps the number of the lost record.
+    async fn is_stored(&mut self, event: &Event) -> Result<bool, ServerError> {
+        let lookup = Lookup {
+            host: self.host,
+            section: None,
+            reader: self.outgoing.reader(),
+            restore: self.restore,
+        };
+        let root = root_of(self.host, event)?;
+        self.stored
+            .had_before_restore(&lookup, event, root.as_ref())
+            .await
+    }
+
     async fn give_up(&self, event: Event, reason: &str) -> Result<(), ServerError> {
         let recipient = event.content.extensions.get(RECIPIENT);
         // A dead letter is an event too, and needs no further one.
@@ -139,6 +164,9 @@ impl AllEvents<'_> {
 
 impl Target for AllEvents<'_> {
     async fn send(&mut self, record: u64, event: Event) -> Result<bool, ServerError> {
+        if self.restore.record > 0 && Box::pin(self.is_stored(&event)).await? {
+            return Ok(false);
+        }
         let (id, message) = (event.key.to_string(), cloud_events::write(&event));
         let sent = self
             .outgoing

@@ -3,12 +3,12 @@
 use super::message::{SENDER_HEADER, submitter};
 use super::outgoing::{Target, WINDOW, event_at, give_up, publish, send_batch};
 use super::source::last_restore;
-use super::stored::{FLOW_HEADER, ID_HEADER, Lookup, Stored, message_id};
+use super::stored::{FLOW_HEADER, ID_HEADER, Lookup, Stored, message_id, root_of};
 use crate::{RETRY, cloud_events};
 use manes_cluster::{FailedBatch, LastRestore, OutgoingMessage, Publisher, ServerError};
 use manes_engine::content::event::{Event, KEPT};
 use manes_format::record::{Envelope, RecordKind};
-use manes_ledger::{Entry, RecordQuery};
+use manes_ledger::Entry;
 use manes_runtime::host::Host;
 use manes_runtime::manifest::{NatsFormat, NatsOutput, PassedHeader};
 use parking_lot::Mutex;
@@ -163,19 +163,6 @@ fn one_line(text: &str) -> String {
 }
 
 impl Section<'_> {
-    /// The first record of an event's flow.
-    fn root(&self, event: &Event) -> Result<Option<Entry>, ServerError> {
-        let ledger = &**self.host.ledger();
-        let flow = ledger.positions(&RecordQuery::Flow(event.flow));
-        let Some(first) = flow.map_err(ServerError::new)?.first().copied() else {
-            return Ok(None);
-        };
-        let root = ledger.read(first, 1).map_err(ServerError::new)?.pop();
-        let unlocked = root.iter().try_for_each(Entry::check_unlocked);
-        unlocked.map_err(ServerError::new)?;
-        Ok(root)
-    }
-
     /// Gives an event the chosen attributes of its flow's first event, unless it has its own.
     fn inherit(&self, event: &mut Event, root: Option<&Entry>) {
         let mut inherited = root
@@ -196,10 +183,13 @@ impl Section<'_> {
         event: &Event,
         root: Option<&Entry>,
     ) -> Result<bool, ServerError> {
+        let Some(reader) = self.publisher.reader() else {
+            return Ok(false);
+        };
         let lookup = Lookup {
             host: self.host,
-            name: self.name,
-            publisher: &self.publisher,
+            section: Some(self.name),
+            reader,
             restore: self.restore,
         };
         let mut stored = std::mem::take(&mut self.progress.lock().stored);
@@ -345,7 +335,7 @@ impl Target for Section<'_> {
         if is_settled {
             return Ok(false);
         }
-        let root = self.root(&event)?;
+        let root = root_of(self.host, &event)?;
         if self.is_stored(record, &event, root.as_ref()).await? {
             return Ok(false);
         }

@@ -1,10 +1,10 @@
-//! Recognises the events that a section's stream has stored, although the ledger lacks their confirmations.
+//! Recognises the events that a stream has stored, although the ledger lacks their confirmations.
 //!
-//! After a kill or a restore, these are the events behind the section's position. After a restore, flows can also produce the events
+//! After a kill or a restore, these are the events behind a section's position. After a restore, flows can also produce the events
 //! of the lost records again. Their keys follow from the message or the schedule that began the flow, so they get the same ids.
 
 use super::outgoing::WINDOW;
-use manes_cluster::{LastRestore, Publisher, ServerError};
+use manes_cluster::{LastRestore, ServerError, StreamReader};
 use manes_engine::content::event::Event;
 use manes_format::ids::{EventKey, FlowId};
 use manes_ledger::{Entry, RecordQuery};
@@ -27,7 +27,20 @@ pub(super) fn message_id(event: &Event, section: &str) -> String {
     format!("{}-{section}", event.key)
 }
 
-/// What a section has learned about its stream. A new connection continues an interrupted search.
+/// The first record of an event's flow.
+pub(super) fn root_of(host: &Host, event: &Event) -> Result<Option<Entry>, ServerError> {
+    let ledger = &**host.ledger();
+    let flow = ledger.positions(&RecordQuery::Flow(event.flow));
+    let Some(first) = flow.map_err(ServerError::new)?.first().copied() else {
+        return Ok(None);
+    };
+    let root = ledger.read(first, 1).map_err(ServerError::new)?.pop();
+    let unlocked = root.iter().try_for_each(Entry::check_unlocked);
+    unlocked.map_err(ServerError::new)?;
+    Ok(root)
+}
+
+/// What a section or the publisher of `out` has learned about its stream. A new connection continues an interrupted search.
 #[derive(Default)]
 pub(super) struct Stored {
     /// The record of the first event that this host had to send, and the search from its time on.
@@ -50,11 +63,12 @@ struct Search {
     found: BTreeSet<FlowId>,
 }
 
-/// The section `name` with its present connection.
+/// A stream with the present connection to it.
 pub(super) struct Lookup<'a> {
     pub(super) host: &'a Host,
-    pub(super) name: &'a str,
-    pub(super) publisher: &'a Publisher,
+    /// `None` for the stream `out` of a shared ledger.
+    pub(super) section: Option<&'a str>,
+    pub(super) reader: StreamReader<'a>,
     pub(super) restore: LastRestore,
 }
 
@@ -66,17 +80,24 @@ impl Stored {
         (record, event): (u64, &Event),
         root: Option<&Entry>,
     ) -> Result<bool, ServerError> {
-        if lookup.publisher.duplicate_window().is_none() {
-            return Ok(false);
-        }
         let found = self.is_unconfirmed(lookup, record, event).await;
         // Without the permission to look, the next connection sends the events with their ids.
-        if found.is_err() && lookup.publisher.is_forbidden() {
+        if found.is_err() && lookup.reader.is_forbidden() {
             self.unconfirmed = Some((record, Search::default()));
         }
         if found? {
             return Ok(true);
         }
+        self.had_before_restore(lookup, event, root).await
+    }
+
+    /// True if the records that a restore has lost had this event too, and the stream still has it.
+    pub(super) async fn had_before_restore(
+        &mut self,
+        lookup: &Lookup<'_>,
+        event: &Event,
+        root: Option<&Entry>,
+    ) -> Result<bool, ServerError> {
         let Some(root) = root else { return Ok(false) };
         let is_of_backup = root.index < lookup.restore.record;
         // Each scheduled run of the backup was planned before the restore.
@@ -90,7 +111,7 @@ impl Stored {
             return Ok(false);
         }
         let found = Box::pin(self.is_lost(lookup, event, (root, is_repeated))).await;
-        found.map_err(|error| match lookup.publisher.is_forbidden() {
+        found.map_err(|error| match lookup.reader.is_forbidden() {
             true => ServerError::new(format!(
                 "{error}; let this user publish there, because the stream may have got these events before a restore"
             )),
@@ -106,7 +127,7 @@ impl Stored {
     ) -> Result<bool, ServerError> {
         if self.unconfirmed.is_none() {
             let age_ns = lookup.host.now_ns().saturating_sub(event.time_ns);
-            let window = lookup.publisher.duplicate_window().unwrap_or_default();
+            let window = lookup.reader.duplicate_window;
             // The stream itself recognises a recent message.
             let search = match u128::from(age_ns) < window.as_nanos() / 2 {
                 true => Search::default(),
@@ -174,7 +195,7 @@ impl Lookup<'_> {
     async fn begin(&self, since_ns: u64) -> Result<Search, ServerError> {
         Ok(Search {
             since_ns,
-            rest: self.publisher.stored_since(since_ns).await?,
+            rest: self.reader.stored_since(since_ns).await?,
             ..Search::default()
         })
     }
@@ -197,22 +218,22 @@ impl Lookup<'_> {
     ) -> Result<(), ServerError> {
         while !search.rest.is_empty() && search.reached_ns <= until_ns {
             if search.found.len() >= FOUND_MAX {
+                let cure = self
+                    .section
+                    .map_or("purge the stream", |_| "rename the section");
                 return Err(ServerError::new(format!(
-                    "its stream has over {FOUND_MAX} messages that the ledger does not know as published; restore a later backup, or rename the section if it may store them again"
+                    "its stream has over {FOUND_MAX} messages that the ledger does not know as published; restore a later backup, or {cure} if it may store them again"
                 )));
             }
             let names = [ID_HEADER, FLOW_HEADER];
-            let found = self
-                .publisher
-                .headers_from(search.rest.start, names)
-                .await?;
+            let found = self.reader.headers_from(search.rest.start, names).await?;
             let Some((sequence, time_ns, [id, flow])) = found else {
                 search.rest = Range::default();
                 break;
             };
-            if let Some((key, name)) = id.split_once('-')
-                && name == self.name
-                && let Ok(key) = key.parse::<EventKey>()
+            let (key, section) = id.split_once('-').unzip();
+            if section == self.section
+                && let Ok(key) = key.unwrap_or(id.as_str()).parse::<EventKey>()
                 && first.map_or(Ok(true), |first| self.reaches(&flow, first))?
             {
                 search.found.insert(key.flow());

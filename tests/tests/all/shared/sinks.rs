@@ -5,6 +5,8 @@ use super::subjects::{create, desk, listed};
 use crate::cli::cmd::until;
 use crate::cli::desk::{Desk, copy};
 use crate::users::manes;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 const SINK: &str = "[nats.out.o]\ntopic = 'a.out'\nstream = 'DONE'";
@@ -344,6 +346,71 @@ fn a_result_that_a_restored_ledger_produces_again_is_stored_once() {
         (last["message"]["data"] == "bmV3").then_some(())
     });
     assert_eq!(stored(&server), 4);
+}
+
+#[test]
+fn out_stores_an_event_once_that_a_restored_ledger_produces_again() {
+    let server = NatsServer::start("");
+    create(&server, &json!({ "name": "JOBS", "subjects": ["a.do"] }));
+    let (url, ledger) = (server.ledger("", ""), server.ledger("", "orders"));
+    let text = super::manifest(&format!(
+        "[nats]\nurl = '{url}'\n[nats.in.jobs]\nstream = 'JOBS'\nstart = 'all'"
+    ));
+    let (old, new) = (Desk::new(&text), Desk::new(&text));
+    let start = |desk: &Desk| crate::cli::desk::Up::ready(super::manes(desk, &ledger).arg("up"));
+    let ask = |verb: &str, request: &Value| {
+        let subject = format!("$JS.API.STREAM.{verb}.MANES_orders_out");
+        server.client().insist(&subject, request)
+    };
+    let results = || {
+        let mut info = ask("INFO", &json!({ "subjects_filter": ">" }));
+        info["state"]["subjects"]["manes.orders.out.a.out"].take()
+    };
+    let order = |text: &str, count: u64| {
+        let steps = json!([["emit", "a.out", text]]);
+        assert!(server.client().request("a.do", &steps)["seq"].is_u64());
+        until("the result", || {
+            (results().as_u64()? >= count).then_some(())
+        });
+    };
+    let up = start(&old);
+    order("saved", 1);
+    let mut settings = ask("INFO", &json!({}))["config"].take();
+    settings["duplicate_window"] = json!(100_000_000);
+    assert!(ask("UPDATE", &settings)["config"].is_object());
+    super::manes(&old, &ledger)
+        .arg("backup")
+        .arg(new.ledger())
+        .ok();
+    order("lost", 2);
+    up.terminate();
+    copy(&old.home().join("keys"), &new.home().join("keys"));
+    drop(old);
+    server
+        .client()
+        .inquire("$JS.API.STREAM.DELETE.MANES_orders");
+    crate::cli::cmd::Cmd::manes(&new)
+        .args(["copy", &ledger])
+        .ok();
+
+    let _up = start(&new);
+    let command = |words: &str| super::manes(&new, &ledger).args(words.split(' '));
+    until("the repeated flow", || {
+        let events = command("log --kind event").ok().stdout;
+        (events.matches("a.out").count() >= 2).then_some(())
+    });
+    command("run a.do")
+        .arg(json!([["emit", "a.out", "new"]]).to_string())
+        .ok();
+    until("the new result", || {
+        let last = ask(
+            "MSG.GET",
+            &json!({ "last_by_subj": "manes.orders.out.a.out" }),
+        );
+        let data = STANDARD.decode(last["message"]["data"].as_str()?).ok()?;
+        (serde_json::from_slice::<Value>(&data).ok()?["data"] == "new").then_some(())
+    });
+    assert_eq!(results(), 3);
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! So the last message of the stream always tells where to continue. Erasing relies on this order too.
 
 use super::publisher::{bytes_max, head, too_large};
-use super::{HEADERS_BYTES, failed, settings};
+use super::{HEADERS_BYTES, StreamReader, failed, settings};
 use crate::nats::NatsServer;
 use crate::published::{Published, RUN_HEADER};
 use crate::server::{RECORD_HEADER, ServerError};
@@ -32,6 +32,8 @@ pub(super) const BATCH_BYTES: usize = 1 << 20;
 pub struct OutgoingEvents {
     server: Arc<NatsServer>,
     prefix: String,
+    /// The prefix with a wildcard.
+    subjects: String,
     /// The number of the ledger in a divided service.
     partition: Option<String>,
     /// The last sequence number of the stream before the batch.
@@ -88,6 +90,7 @@ impl OutgoingEvents {
             max_payload: server.max_payload(),
             settings: Box::new(found.clone()),
             server,
+            subjects: format!("{prefix}>"),
             prefix,
             partition: partition.map(str::to_owned),
             last: stream.cached_info().state.last_sequence,
@@ -100,6 +103,18 @@ impl OutgoingEvents {
         // The first record is no event.
         outgoing.note(next.max(1));
         Ok((outgoing, next))
+    }
+
+    /// Shows the events that the stream has.
+    #[must_use]
+    pub fn reader(&self) -> StreamReader<'_> {
+        StreamReader {
+            context: self.server.context(),
+            stream: &self.settings.name,
+            subjects: &self.subjects,
+            server: None,
+            duplicate_window: self.settings.duplicate_window,
+        }
     }
 
     /// Lets compaction erase the events before this record.

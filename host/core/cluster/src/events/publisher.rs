@@ -1,16 +1,14 @@
 //! Publishes messages on the user's own subjects, many in each round trip.
 
-use super::UserServer;
 use super::outgoing::{BATCH_BYTES, BATCH_EVENTS};
+use super::{StreamReader, UserServer};
 use crate::forbidden::ForbiddenSubjects;
 use crate::server::ServerError;
-use crate::stored::{self, StoredMessage};
 use async_nats::jetstream::context::PublishAckFuture;
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::{Config, DiscardPolicy, StorageType};
 use manes_policy::topic::Pattern;
 use std::fmt::Display;
-use std::ops::Range;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -134,69 +132,26 @@ impl Publisher {
             .map(|settings| settings.duplicate_window)
     }
 
-    /// True if the server has forbidden a request.
-    #[must_use]
-    pub fn is_forbidden(&self) -> bool {
-        self.server.connected.violation.get().is_some()
-    }
-
     /// True if the server is known to allow at least one subject.
     #[must_use]
     pub const fn may_publish(&self) -> bool {
         self.permitted.is_some()
     }
 
-    async fn stored_from(&self, sequence: u64) -> Result<Option<StoredMessage>, ServerError> {
-        let Some(settings) = &self.settings else {
-            return Ok(None);
-        };
-        let subjects = match settings.subject_transform {
-            Some(_) => ">",
-            None => self.subjects.as_str(),
-        };
-        let (context, name) = (&self.server.connected.context, &settings.name);
-        let found = stored::get(context, name, stored::next(subjects, sequence), false).await;
-        let what = format!("the stream {name} does not show what it already has");
-        found.map_err(|error| self.server.explain(&what, &error))
-    }
-
-    /// The sequence numbers of the messages that the stream has stored at this time or later.
-    ///
-    /// # Errors
-    /// The server does not answer.
-    pub async fn stored_since(&self, time_ns: u64) -> Result<Range<u64>, ServerError> {
-        let Some(name) = &self.stream else {
-            return Ok(Range::default());
-        };
-        let found = self.server.stream(name, None).await?;
-        let state = &found.cached_info().state;
-        let end = state.last_sequence + 1;
-        let (mut low, mut high) = (state.first_sequence.max(1), end);
-        while low < high {
-            let middle = low + (high - low) / 2;
-            match self.stored_from(middle).await? {
-                Some(old) if old.time_ns < i128::from(time_ns) => low = old.message.sequence + 1,
-                _ => high = middle,
-            }
-        }
-        Ok(low..end)
-    }
-
-    /// The first stored message on the section's subjects from this sequence number on: its number, its time, and the values of two headers.
-    ///
-    /// # Errors
-    /// The server does not answer.
-    pub async fn headers_from(
-        &self,
-        sequence: u64,
-        names: [&'static str; 2],
-    ) -> Result<Option<(u64, u64, [String; 2])>, ServerError> {
-        let found = self.stored_from(sequence).await?;
-        Ok(found.map(|found| {
-            let values = names.map(|name| found.header(name).unwrap_or_default().to_owned());
-            let time_ns = u64::try_from(found.time_ns).unwrap_or_default();
-            (found.message.sequence, time_ns, values)
-        }))
+    /// Shows the messages on the section's subjects, if there is a stream.
+    #[must_use]
+    pub fn reader(&self) -> Option<StreamReader<'_>> {
+        let settings = self.settings.as_ref()?;
+        Some(StreamReader {
+            context: &self.server.connected.context,
+            stream: &settings.name,
+            subjects: match settings.subject_transform {
+                Some(_) => ">",
+                None => self.subjects.as_str(),
+            },
+            server: Some(&self.server),
+            duplicate_window: settings.duplicate_window,
+        })
     }
 
     /// The reason why a message with headers and data of these sizes can never be published.
