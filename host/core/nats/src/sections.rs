@@ -2,7 +2,7 @@
 
 use super::incoming::{Origin, receive_from};
 use super::losses::Losses;
-use super::sink::{Progress, count_unpublished, publish_section};
+use super::sink::{Progress, count_unpublished, note_progress, publish_section};
 use super::source::{self, Source};
 use super::{LOOK, repeat};
 use futures_util::StreamExt as _;
@@ -248,6 +248,7 @@ async fn run(
     report(None);
     let lost = Arc::new(AtomicU64::new(0));
     let mut losses = Losses::new(name, &lost);
+    let progress = Mutex::new(Progress::default());
     let working = async {
         match &section.direction {
             Direction::In(input) => {
@@ -268,7 +269,6 @@ async fn run(
             }
             Direction::Out(output) => {
                 drop(starting);
-                let progress = Mutex::new(Progress::default());
                 let what = format!("publish the events of [{label}]");
                 let task = || publish(ledger, host, (name, output), &progress);
                 // A message that waits long for its answer is no sign of recovery.
@@ -293,6 +293,16 @@ async fn run(
         never = Box::pin(working) => match never {},
     }
     losses.report(host).await;
+    if let Direction::Out(output) = &section.direction {
+        // A new topic has already got its own position.
+        let is_moved =
+            (host.manifest().nats.outputs.get(name)).is_some_and(|new| new.topic != output.topic);
+        if !is_moved
+            && let Err(error) = Box::pin(note_progress(host, (name, output), &progress)).await
+        {
+            tracing::warn!("[{label}] may repeat its last messages: {error}");
+        }
+    }
     section.label()
 }
 
@@ -365,6 +375,8 @@ async fn publish(
     (name, output): (&str, &NatsOutput),
     progress: &Mutex<Progress>,
 ) -> Result<Infallible, ServerError> {
+    // Nothing more leaves until the ledger knows what has left.
+    Box::pin(note_progress(host, (name, output), progress)).await?;
     let server = connect(ledger, host.manifest()).await?;
     let publisher = Publisher::open(server, output.stream.as_deref(), subjects_of(output)).await?;
     publish_section(host, (name, output), publisher, progress).await

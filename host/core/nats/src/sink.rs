@@ -34,6 +34,58 @@ pub(super) struct Progress {
     stored: Stored,
 }
 
+/// The position and the settled records in the ledger's memory.
+struct Noted {
+    next: u64,
+    settled: Option<String>,
+}
+
+impl Noted {
+    /// Writes the progress into the ledger.
+    async fn update(
+        &mut self,
+        host: &Host,
+        (name, section): (&str, &NatsOutput),
+        progress: &Mutex<Progress>,
+    ) -> Result<(), ServerError> {
+        let (next, settled) = {
+            let progress = progress.lock();
+            let records = Vec::from_iter(progress.settled.iter().map(u64::to_string));
+            (
+                progress.next,
+                (!records.is_empty()).then(|| records.join(" ")),
+            )
+        };
+        if next > self.next {
+            let key = NatsOutput::position_key(name);
+            let written = host.write_memory(key, Some(section.position(next)), None, "host");
+            written.await.map_err(ServerError::new)?;
+            self.next = next;
+        }
+        if settled != self.settled {
+            let key = NatsOutput::settled_key(name);
+            let written = host.write_memory(key, settled.clone(), None, "host");
+            written.await.map_err(ServerError::new)?;
+            self.settled = settled;
+        }
+        Ok(())
+    }
+}
+
+/// Notes the confirmations that the ledger may lack. This needs no server, which may stay away until the host stops.
+pub(super) async fn note_progress(
+    host: &Host,
+    (name, section): (&str, &NatsOutput),
+    progress: &Mutex<Progress>,
+) -> Result<(), ServerError> {
+    let is_busy = progress.lock().is_busy;
+    if !is_busy {
+        return Ok(());
+    }
+    let mut noted = recall(host, name, progress).await?;
+    noted.update(host, (name, section), progress).await
+}
+
 fn label(name: &str) -> String {
     format!("nats.out.{name}")
 }
@@ -81,12 +133,8 @@ pub(super) async fn count_unpublished(
     }
 }
 
-/// Adds what the ledger has noted to `progress`. Returns the noted position, and the noted list of settled records.
-async fn recall(
-    host: &Host,
-    name: &str,
-    progress: &Mutex<Progress>,
-) -> Result<(u64, Option<String>), ServerError> {
+/// Adds what the ledger has noted to `progress`.
+async fn recall(host: &Host, name: &str, progress: &Mutex<Progress>) -> Result<Noted, ServerError> {
     let entries = host.memory().entries().await.map_err(ServerError::new)?;
     let key = NatsOutput::position_key(name);
     let stored = entries.get(&key).map_err(ServerError::new)?;
@@ -104,7 +152,10 @@ async fn recall(
         progress.settled.extend(record.parse::<u64>().ok());
     }
     progress.next = progress.next.max(noted);
-    Ok((noted, noted_settled))
+    Ok(Noted {
+        next: noted,
+        settled: noted_settled,
+    })
 }
 
 /// Publishes the events of `[nats.out.NAME]`. Its position is in the ledger, because the user's stream may forget its messages.
@@ -114,12 +165,9 @@ pub(super) async fn publish_section(
     publisher: Publisher,
     progress: &Mutex<Progress>,
 ) -> Result<Infallible, ServerError> {
-    let (noted, noted_settled) = recall(host, name, progress).await?;
-    let (next, is_busy) = {
-        let progress = progress.lock();
-        (progress.next, progress.is_busy)
-    };
-    let mut target = Section {
+    let noted = recall(host, name, progress).await?;
+    let next = progress.lock().next;
+    let target = Section {
         host,
         name,
         section,
@@ -129,12 +177,7 @@ pub(super) async fn publish_section(
         restore: last_restore(host).await?,
         avoided: BTreeSet::new(),
         noted,
-        noted_settled,
     };
-    // Nothing more leaves until the ledger knows what has left.
-    if is_busy {
-        target.note().await?;
-    }
     publish(&**host.ledger(), target, next).await
 }
 
@@ -148,9 +191,7 @@ struct Section<'a> {
     restore: LastRestore,
     /// The forbidden topics, while the section looks for an allowed one.
     avoided: BTreeSet<String>,
-    /// The position and the settled records in the ledger's memory.
-    noted: u64,
-    noted_settled: Option<String>,
+    noted: Noted,
 }
 
 /// An agent chooses this text, and a line break in it would begin another header.
@@ -296,31 +337,9 @@ impl Section<'_> {
         Ok(failed.record)
     }
 
-    /// Writes the progress into the ledger.
     async fn note(&mut self) -> Result<(), ServerError> {
-        let (next, settled) = {
-            let progress = self.progress.lock();
-            let records = Vec::from_iter(progress.settled.iter().map(u64::to_string));
-            (
-                progress.next,
-                (!records.is_empty()).then(|| records.join(" ")),
-            )
-        };
-        if next > self.noted {
-            let key = NatsOutput::position_key(self.name);
-            let written =
-                self.host
-                    .write_memory(key, Some(self.section.position(next)), None, "host");
-            written.await.map_err(ServerError::new)?;
-            self.noted = next;
-        }
-        if settled != self.noted_settled {
-            let key = NatsOutput::settled_key(self.name);
-            let written = self.host.write_memory(key, settled.clone(), None, "host");
-            written.await.map_err(ServerError::new)?;
-            self.noted_settled = settled;
-        }
-        Ok(())
+        let section = (self.name, self.section);
+        self.noted.update(self.host, section, self.progress).await
     }
 }
 
@@ -364,7 +383,7 @@ impl Target for Section<'_> {
             progress.next = next;
             progress.is_busy
         };
-        if is_busy || end - self.noted > UNNOTED_MAX {
+        if is_busy || end - self.noted.next > UNNOTED_MAX {
             self.note().await?;
         }
         if let Some(failed) = failed {
