@@ -125,7 +125,8 @@ class SimulatedHost(Host):
             for record in page["records"]:
                 body = record["body"] or {}
                 time, attributes = record["time_ns"] / 1e9, body.get("extensions", {})
-                events.append(Event(record["topic"], record["flow"], time, attributes, body.get("data")))
+                data = body.get("data")
+                events.append(Event(record["topic"], record["flow"], time, attributes, data, record["record"]))
             if (first := page["next"]) >= page["total"]:
                 return events, first
 

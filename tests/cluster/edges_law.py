@@ -16,6 +16,8 @@ from edges_plan import Project
 ORDER = re.compile(r"(?:order|other)[._](m\d+)")
 LETTER = "refused."
 LOSS = "refused.lost"
+#: It counts the events that a section had not published when it was removed.
+SUMMARY = "refused.unpublished"
 TICK = "tick"
 
 
@@ -47,6 +49,7 @@ class Event:
     time: float
     attributes: dict[str, str]
     data: Any
+    record: int
 
 
 @dataclass(frozen=True)
@@ -183,6 +186,23 @@ def of_sink(facts: Facts, until: float) -> Iterator[Fault]:
 
     missing = [event for event in facts.events if is_owed(event) and name_of(event.topic, event.flow) not in copies]
     missing = [event for event in missing if not has_letter(event)]
+    excused: set[int] = set()
+    for letter in (letter for letter in letters if letter.topic == SUMMARY):
+        summary = json.loads(letter.data)
+        first, last, count = summary["first"], summary["last"], summary["events"]
+        named = [event for event in facts.events if event.topic.startswith("result.") and first <= event.record <= last]
+        early = {name for name, same in copies.items() if same[0].time <= letter.time}
+        waiting = [event for event in named if name_of(event.topic, event.flow) not in early and not has_letter(event)]
+        # The section has come back, so it owes all that were not erased meanwhile.
+        gone = {event.record for event in missing if event.data is None and first <= event.record <= last} - excused
+        # The letter may also count events whose confirmations the ledger lacked.
+        least = len(gone) + sum(event.data is not None for event in waiting)
+        if {first, last} <= {event.record for event in named} and least <= count <= len(named):
+            excused |= gone
+        else:
+            text = f"a letter counts {count} events in the records {first} to {last}, and not {least} to {len(named)}"
+            yield Fault("wrong summary", text)
+    missing = [event for event in missing if event.record not in excused]
     erased = sum(event.data is None for event in missing)
     if len(missing) > min(erased, facts.unseen):
         names = [name_of(event.topic, event.flow) for event in missing]

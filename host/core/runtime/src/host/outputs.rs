@@ -178,7 +178,8 @@ impl Host {
                         |event: &&Unpublished| !is_reported && !output.topic.matches(&event.topic);
                     let left =
                         Vec::from_iter(waiting.iter().filter(is_left).map(|event| event.record));
-                    self.report_left(name, "has another topic", &left).await?;
+                    self.report_left(name, ("has another topic", ""), &left)
+                        .await?;
                     waiting.first().map_or(end, |event| event.record)
                 }
                 None => end,
@@ -195,7 +196,9 @@ impl Host {
             if is_removed {
                 let waiting = self.events_behind(vec![known]).await?;
                 let left = Vec::from_iter(waiting.iter().map(|event| event.record));
-                self.report_left(&name, "is removed", &left).await?;
+                let unless = ", unless you add it again before they are erased";
+                self.report_left(&name, ("is removed", unless), &left)
+                    .await?;
             }
             let (key, mark) = (NatsOutput::removed_key(&name), "true".to_owned());
             self.write_memory(key, is_removed.then_some(mark), None, "host")
@@ -205,13 +208,18 @@ impl Host {
     }
 
     /// Keeps a dead letter with the number of these records, whose events the section `name` will not publish.
-    async fn report_left(&self, name: &str, change: &str, left: &[u64]) -> Result<(), HostError> {
+    async fn report_left(
+        &self,
+        name: &str,
+        (change, unless): (&str, &str),
+        left: &[u64],
+    ) -> Result<(), HostError> {
         let (Some(first), Some(last)) = (left.first(), left.last()) else {
             return Ok(());
         };
         // The section may still be sending some of them.
         let why = format!(
-            "[nats.out.{name}] {change}, so up to {} of its events stay unpublished, from record {first} to {last}",
+            "[nats.out.{name}] {change}, so up to {} of its events stay unpublished, from record {first} to {last}{unless}",
             left.len()
         );
         let data = json!({ "section": name, "events": left.len(), "first": first, "last": last });
