@@ -19,7 +19,7 @@ mod source;
 mod stored;
 
 use incoming::receive;
-use manes_cluster::{Problem, ServerError, SharedLedger};
+use manes_cluster::{LastRestore, Problem, ServerError, SharedLedger};
 use manes_runtime::host::Host;
 use manes_runtime::manifest::Manifest;
 use std::convert::Infallible;
@@ -31,6 +31,22 @@ const RETRY: Duration = Duration::from_secs(1);
 const RECOVERED_AFTER: Duration = Duration::from_secs(8);
 /// Time between two looks at the manifest.
 const LOOK: Duration = Duration::from_millis(200);
+/// Number of records that are read at a time.
+const WINDOW: usize = 256;
+
+async fn last_restore(host: &Host) -> Result<LastRestore, ServerError> {
+    let record = host.restored_at().await.map_err(ServerError::new)?;
+    if record == 0 {
+        return Ok(LastRestore::default());
+    }
+    let entry = host
+        .ledger()
+        .read(record, 1)
+        .map_err(ServerError::new)?
+        .pop();
+    let time_ns = entry.map_or(0, |entry| entry.envelope.time_ns);
+    Ok(LastRestore { record, time_ns })
+}
 
 /// Exchanges events in both directions, on the subjects of a shared ledger.
 pub async fn exchange(shared: &SharedLedger, host: &Host) -> Infallible {

@@ -1,8 +1,8 @@
 //! Publishes the durable events of the ledger, in the order of their records.
 
 use super::message::PRINCIPAL;
-use super::source::last_restore;
 use super::stored::{Lookup, Stored, root_of};
+use super::{WINDOW, last_restore};
 use crate::cloud_events;
 use manes_cluster::{LastRestore, OutgoingEvents, ServerError, SharedLedger};
 use manes_engine::content::event::{Event, KEPT, RECIPIENT};
@@ -10,9 +10,6 @@ use manes_format::record::{Envelope, RecordKind};
 use manes_ledger::{Entry, Ledger};
 use manes_runtime::host::{Host, Submission};
 use std::convert::Infallible;
-
-/// Number of records that are read at a time.
-pub(super) const WINDOW: usize = 256;
 
 /// Where events go.
 pub(super) trait Target {

@@ -1,9 +1,9 @@
 //! Publishes the events of a section `[nats.out.NAME]`, and keeps its position in the ledger's memory.
 
 use super::message::{SENDER_HEADER, submitter};
-use super::outgoing::{Target, WINDOW, event_at, give_up, publish, send_batch};
-use super::source::last_restore;
+use super::outgoing::{Target, event_at, give_up, publish, send_batch};
 use super::stored::{FLOW_HEADER, ID_HEADER, Lookup, Stored, message_id, root_of};
+use super::{WINDOW, last_restore};
 use crate::{RETRY, cloud_events};
 use manes_cluster::{FailedBatch, LastRestore, OutgoingMessage, Publisher, ServerError};
 use manes_engine::content::event::{Event, KEPT};

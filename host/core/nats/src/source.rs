@@ -3,12 +3,10 @@
 use super::duty::Duty;
 use super::gathering::Window;
 use super::message::{PRINCIPAL, SUBJECT, submitter};
-use super::outgoing::WINDOW;
-use super::partitions;
+use super::{WINDOW, last_restore};
 use manes_cluster::{
-    IncomingEvent, IncomingEvents, LastRestore, LostMessages, ServerError, SharedLedger,
-    SourcePosition, SourceProgress, StreamLook, StreamReading, StreamStart, StreamSurvey,
-    UserServer,
+    IncomingEvent, IncomingEvents, LostMessages, ServerError, SharedLedger, SourcePosition,
+    SourceProgress, StreamLook, StreamReading, StreamStart, StreamSurvey, UserServer,
 };
 use manes_engine::content::event::{Event, EventContent, KEPT};
 use manes_engine::recorded::bodies::MemoryBody;
@@ -174,20 +172,6 @@ async fn end_removal(host: &Host, name: &str, has_consumer: bool) -> Result<(), 
         }
     }
     Ok(())
-}
-
-pub(super) async fn last_restore(host: &Host) -> Result<LastRestore, ServerError> {
-    let record = host.restored_at().await.map_err(ServerError::new)?;
-    if record == 0 {
-        return Ok(LastRestore::default());
-    }
-    let entry = host
-        .ledger()
-        .read(record, 1)
-        .map_err(ServerError::new)?
-        .pop();
-    let time_ns = entry.map_or(0, |entry| entry.envelope.time_ns);
-    Ok(LastRestore { record, time_ns })
 }
 
 impl<'a> Source<'a> {
@@ -366,8 +350,9 @@ impl<'a> Source<'a> {
             is_exact,
         } = &loss;
         // The lost records of partition 0 would tell which messages it has moved to the others.
-        let own = partitions::own(self.host);
-        let may_have_moved = own.is_divided() && own.number == 0 && self.restored_ns > 0;
+        let own = self.host.manifest().partition;
+        let may_have_moved =
+            own.is_some_and(|own| own.is_divided() && own.number == 0) && self.restored_ns > 0;
         let why = format!(
             "{}{count} messages have left the stream {stream} without being events of this ledger; let their senders repeat them",
             if *is_exact && *doubtful == 0 && !may_have_moved {

@@ -3,7 +3,7 @@
 //! After a kill or a restore, these are the events behind a section's position. After a restore, flows can also produce the events
 //! of the lost records again. Their keys follow from the message or the schedule that began the flow, so they get the same ids.
 
-use super::outgoing::WINDOW;
+use super::WINDOW;
 use manes_cluster::{LastRestore, ServerError, StreamReader};
 use manes_engine::content::event::Event;
 use manes_format::ids::{EventKey, FlowId};
