@@ -121,11 +121,14 @@ fn the_next_host_also_drops_the_requests_at_the_end_of_a_long_queue() {
     let _patient = app.begin(line, &key, "");
     until_server_has(&desk, 0, 1031);
     up.kill();
-    let up = desk.up_with(&LISTEN);
+    let _up = desk.up_with(&LISTEN);
     until_server_has(&desk, 0, 1);
     manes(&desk, "resume web").ok();
-    let app = DoorClient::new(&up.ready, &app.token);
-    assert_eq!(app.send(line, &key, "").status, 200);
+    until_server_has(&desk, 0, 0);
+    until("the one attempt", || {
+        let starts = manes(&desk, "log --kind start --json").ok().json_lines();
+        (starts.len() == 1).then_some(())
+    });
 }
 
 #[test]

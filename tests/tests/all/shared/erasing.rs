@@ -238,7 +238,7 @@ fn a_standby_keeps_its_memory_up_to_date_through_erasures() {
     canary_leaves(&[second.home()]);
 
     let entries = command("memory").json();
-    assert_eq!(entries[0]["value"], "\"kept\"");
+    assert_eq!(command("memory list users/").json()[0]["value"], "\"kept\"");
     leader.kill();
     standby.line();
     assert_eq!(manes(&second, &ledger).arg("memory").json(), entries);
