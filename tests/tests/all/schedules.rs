@@ -269,3 +269,37 @@ async fn skipped_events_are_one_dead_letter_and_a_silent_schedule_is_a_problem()
     );
     Ok(())
 }
+
+/// An entry that began long ago is what a host finds after a downtime.
+#[tokio::test]
+async fn a_removed_schedule_reports_only_overdue_events() -> anyhow::Result<()> {
+    let running = TestHost::script().start_memory().await?;
+    let host = &running.host;
+    for (name, since_ns) in [("late", 0), ("punctual", host.now_ns())] {
+        let schedule = serde_json::json!({
+            "name": name, "at": "0 0 29 2 *", "topic": "a.do", "data": "[]", "since_ns": since_ns
+        });
+        let key = format!("schedules/host/{name}");
+        host.write_memory(key, Some(schedule.to_string()), None, "host")
+            .await?;
+    }
+    let ended = async {
+        loop {
+            let left = host.memory().scan("schedules/", "", usize::MAX, usize::MAX);
+            if left.await.unwrap().is_empty() && !query::dead(host.ledger()).unwrap().is_empty() {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::select! {
+        () = Box::pin(schedules::run(host)) => panic!("the host has failed"),
+        waited = tokio::time::timeout(WAIT_TIMEOUT, ended) => waited?,
+    }
+    let letters = query::dead(host.ledger())?;
+    assert_eq!(letters.len(), 1, "{letters:?}");
+    let message = &letters[0].message;
+    assert!(message.contains("schedule/late has skipped"), "{message}");
+    assert!(message.contains("removed or renamed with 1"), "{message}");
+    Ok(())
+}

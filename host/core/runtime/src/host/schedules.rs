@@ -5,6 +5,7 @@
 //! hosts submit it, and a host finds the last submitted event in the ledger. After a downtime, it submits the missing ones.
 
 mod problems;
+mod removal;
 
 use crate::builtin::schedules::{read, taken_over_ns, write};
 use crate::host::{Host, HostError, Submission, event_key};
@@ -255,6 +256,8 @@ async fn load(
     if manifest.schedule.is_empty() && !host.memory().is_used().await? {
         return Ok(());
     }
+    // The old name of a schedule ends before the new one begins, so a rollback cannot repeat the runs of the new one.
+    Box::pin(removal::end_removed(host, manifest, schedules)).await?;
     for (name, section) in &manifest.schedule {
         store(host, name, section, schedules).await?;
     }
@@ -270,10 +273,6 @@ async fn load(
             .split_once('/')
             .unwrap_or_default();
         let is_own = owner == MANIFEST;
-        if is_own && !manifest.schedule.contains_key(name) {
-            host.write_memory(entry.key, None, None, MANIFEST).await?;
-            continue;
-        }
         let owner = owner.split_once(':').map_or(owner, |(agent, _)| agent);
         let known = left.remove(&entry.key).and_then(|mut known| {
             let is_same = known.version == (entry.version, entry.changed_ns);
