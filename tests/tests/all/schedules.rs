@@ -182,6 +182,33 @@ fn a_schedule_without_overlap_waits_for_its_open_flow_also_after_a_restart() {
     check_seconds(&desk);
 }
 
+#[test]
+fn a_renamed_schedule_without_overlap_waits_for_the_run_of_its_old_name() {
+    let manifest = |name: &str| {
+        let agent = crate::shared::manifest("");
+        format!(
+            "{agent}[schedule.{name}]\nat = '* * * * * *'\noverlap = false\ntopic = 'a.do'\ndata = []"
+        )
+    };
+    let desk = Desk::new(&manifest("old"));
+    Cmd::manes(&desk).args(["run", "a.do", "[]"]).ok();
+    Cmd::manes(&desk).args(["pause", "a"]).ok();
+    let up = desk.up();
+    let await_waiting = |name: &str| {
+        let line = format!("schedule/{name} waits until its flow");
+        until(&line, || up.errors().contains(&line).then_some(()));
+    };
+    await_waiting("old");
+    desk.write_manifest(&manifest("new"));
+    Cmd::manes(&desk).arg("apply").ok();
+    await_waiting("new");
+    assert_eq!(planned(&desk).len(), 1);
+    Cmd::manes(&desk).args(["resume", "a"]).ok();
+    until("a run of the new name", || {
+        (planned(&desk).len() > 1).then_some(())
+    });
+}
+
 /// Waits until the metrics and `manes doctor` agree on whether a schedule has a problem. Returns what the latter prints.
 fn shown(desk: &Desk, up: &Up, has_problem: bool) -> String {
     let url = up.ready["metrics"].as_str().unwrap();

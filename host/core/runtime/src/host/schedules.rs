@@ -15,7 +15,7 @@ use manes_engine::content::event::{EventContent, PLANNED, USER};
 use manes_engine::content::memory_keys::{self, Owner};
 use manes_engine::content::time::rfc3339;
 use manes_format::ids::{FlowId, hex};
-use manes_ledger::{LedgerError, RecordQuery};
+use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_memory::{MemoryEntry, MemoryError, SCHEDULES, User};
 use problems::{Condition, Problems};
 use std::collections::{BTreeMap, BTreeSet};
@@ -434,7 +434,7 @@ async fn would_overlap(
     }
     let flows = match flows {
         Some(flows) => flows,
-        None => open_flows(host, &schedule.submitter)?,
+        None => open_flows(host, manifest, schedule)?,
     };
     let (open, _) = host.open_among(flows).await?;
     if let Some(flow) = open.first() {
@@ -448,16 +448,27 @@ async fn would_overlap(
     Ok(schedule.is_waiting)
 }
 
-/// The open flows of a schedule, including those from before a restart or an edit.
-fn open_flows(host: &Host, submitter: &str) -> Result<BTreeSet<FlowId>, LedgerError> {
+/// The open flows of a schedule, including those from before a restart or an edit. Those of a removed schedule with the same
+/// topic count too, because that may be its earlier name.
+fn open_flows(
+    host: &Host,
+    manifest: &Manifest,
+    schedule: &Schedule,
+) -> Result<BTreeSet<FlowId>, LedgerError> {
+    let is_run = |root: &Entry| {
+        let submitter = root.envelope.principal.as_deref().unwrap_or_default();
+        let is_removed = submitter
+            .strip_prefix("schedule/")
+            .is_some_and(|name| !name.contains('/') && !manifest.schedule.contains_key(name));
+        submitter == schedule.submitter
+            || (is_removed
+                && root.envelope.topic.as_deref() == Some(schedule.section.topic.as_str()))
+    };
     let state = RouterSnapshot::read(host.ledger())?.into_state();
     let mut flows = BTreeSet::new();
     for flow in state.open_flows() {
         let roots = host.ledger().read_each(state.root_of(flow).as_slice())?;
-        if roots
-            .iter()
-            .any(|root| root.envelope.principal.as_deref() == Some(submitter))
-        {
+        if roots.iter().any(is_run) {
             flows.insert(*flow);
         }
     }
