@@ -57,7 +57,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not exchange {{ $labels.kind }} events with NATS; run `manes doctor`"
       - alert: ManesDutyStopped
-        expr: manes_problem{kind=~"schedule|retention|notify|traces"} == 1
+        expr: manes_problem{kind=~"schedule|retention|notify|traces|verifier"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:

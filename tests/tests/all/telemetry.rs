@@ -412,3 +412,20 @@ fn addresses_that_cannot_be_used_are_refused() {
         .refuses(2, &["not an address"]);
     up.terminate();
 }
+
+#[test]
+fn a_verification_that_cannot_finish_is_no_failure_of_the_ledger() {
+    let desk = Desk::new(&crate::shared::manifest(""));
+    Cmd::manes(&desk).args(["run", "a.do", "[]"]).ok();
+    let verdict = Cmd::reading(&desk).args(["verify", "--json"]).ok().json();
+    let ledger = verdict["ledger"].as_str().expect("an id");
+    // A folder takes the place of the file for the result.
+    let result = desk.home().join("derived").join(ledger).join("verified");
+    manes_system::private::create(&result).expect("a folder");
+    let up = desk.up_with(&["--metrics", "127.0.0.1:0"]);
+    let url = up.ready["metrics"].as_str().expect("an address");
+    let all = until("the problem", || {
+        Some(metrics(url)).filter(|all| all.get("manes_problem{kind=\"verifier\"}") == Some(&1.0))
+    });
+    assert_eq!(all["manes_problem{kind=\"verification\"}"], 0.0);
+}

@@ -17,7 +17,7 @@ use std::sync::{Arc, Weak};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 /// The first part of a duty's name, and the kind of its problem.
-const DUTIES: [(&str, &str); 7] = [
+const DUTIES: [(&str, &str); 8] = [
     ("nats", "subjects"),
     ("notify", "notify"),
     ("retain", "retention"),
@@ -25,6 +25,7 @@ const DUTIES: [(&str, &str); 7] = [
     ("schedule", "schedule"),
     ("traces", "traces"),
     ("verification", "verification"),
+    ("verifier", "verifier"),
 ];
 
 /// What a host knows of the ledger that it shares with others.

@@ -31,6 +31,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const RETRIES: u32 = 6;
 /// Time until a failed request is repeated. It doubles after each failure.
 const RETRY: Duration = Duration::from_secs(1);
+/// Time between two further attempts with the last request that has failed for good.
+const PROBE_EVERY: Duration = Duration::from_secs(10);
 
 /// The exporter cannot be created.
 #[derive(Debug, Error)]
@@ -85,8 +87,22 @@ impl TraceExporter {
 
     async fn send_all(&self, mut records: RecordFollower, host: &Host) {
         let (ledger, states) = (host.ledger(), host.sections());
+        let mut refused: Vec<SpanData> = Vec::new();
+        let mut probe_at = tokio::time::Instant::now();
         loop {
-            let entries = match records.next().await {
+            let next = tokio::select! {
+                next = records.next() => next,
+                // An idle host has no other spans with which it could notice a repair.
+                () = tokio::time::sleep_until(probe_at), if !refused.is_empty() => {
+                    if self.exporter.export(refused.clone()).await.is_ok() {
+                        refused.clear();
+                        states.remove(DUTY);
+                    }
+                    probe_at = tokio::time::Instant::now() + PROBE_EVERY;
+                    continue;
+                }
+            };
+            let entries = match next {
                 Ok(Some(entries)) => entries,
                 Ok(None) => return,
                 Err(error) => {
@@ -106,18 +122,25 @@ impl TraceExporter {
                     Err(_stopping) => return,
                 }
                 if spans.len() >= BATCH {
-                    self.send(std::mem::take(&mut spans), states).await;
+                    self.send(std::mem::take(&mut spans), states, &mut refused)
+                        .await;
                 }
             }
-            self.send(spans, states).await;
+            self.send(spans, states, &mut refused).await;
         }
     }
 
-    /// Sends spans. Repeats a failed request, and drops its spans after the last repetition.
-    async fn send(&self, spans: Vec<SpanData>, states: &SectionStates) {
+    /// Sends spans. Repeats a failed request, and drops its spans after the last repetition. `refused` has them while the problem lasts.
+    async fn send(
+        &self,
+        spans: Vec<SpanData>,
+        states: &SectionStates,
+        refused: &mut Vec<SpanData>,
+    ) {
         'batches: for batch in spans.chunks(BATCH) {
             for retry in 0..RETRIES {
                 let Err(error) = self.exporter.export(batch.to_vec()).await else {
+                    refused.clear();
                     states.remove(DUTY);
                     continue 'batches;
                 };
@@ -125,6 +148,7 @@ impl TraceExporter {
                 tokio::time::sleep(RETRY * (1 << retry)).await;
             }
             tracing::warn!("dropped {} spans", batch.len());
+            *refused = batch.to_vec();
             let why = "the collector has not taken the latest spans; the log gives the reason";
             states.report(DUTY, Some(why.to_owned()));
         }

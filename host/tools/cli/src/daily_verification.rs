@@ -27,10 +27,14 @@ const AFTER_FAILURE: Duration = Duration::from_secs(60 * 60);
 /// The lowest priority of a process.
 const NICE: i32 = 19;
 
+/// The name of the problem that the ledger has failed its verification.
+const FAILED: &str = "verification";
+/// The name of the problem that no verification can run, which says nothing about the ledger.
+const CANNOT_RUN: &str = "verifier";
+
 /// Verifies the ledger once a day, and never returns.
 pub(crate) async fn daily(global: &Global, host: &Host) -> Infallible {
     let ledger = host.ledger().id();
-    let report = |problem| host.sections().report("verification", problem);
     let mut is_first = true;
     loop {
         let pause = match LastAudit::last(&ledger) {
@@ -41,23 +45,14 @@ pub(crate) async fn daily(global: &Global, host: &Host) -> Infallible {
         };
         is_first = false;
         tokio::time::sleep(pause).await;
-        match verify(global, &ledger).await {
-            Ok(LastAudit { good: true, .. }) => {
-                report(None);
-                tracing::info!("the daily verification of the ledger succeeded");
-            }
-            Ok(LastAudit { said, .. }) => {
-                tracing::error!("the daily verification of the ledger failed: {said}");
-                report(Some(
-                    "the daily verification has failed; run `manes verify`".to_owned(),
-                ));
-            }
+        match verify(global, host, &ledger).await {
+            Ok(_) => host.sections().remove(CANNOT_RUN),
             Err(error) => {
                 let why = format!(
                     "cannot run the daily verification of the ledger: {error:#}; run `manes verify` yourself"
                 );
                 tracing::warn!("{why}");
-                report(Some(why));
+                host.sections().report(CANNOT_RUN, Some(why));
                 tokio::time::sleep(AFTER_FAILURE).await;
             }
         }
@@ -98,7 +93,7 @@ async fn loss_on_server(global: Global) -> anyhow::Result<Option<Loss>> {
     }))
 }
 
-async fn verify(global: &Global, ledger: &LedgerId) -> anyhow::Result<LastAudit> {
+async fn verify(global: &Global, host: &Host, ledger: &LedgerId) -> anyhow::Result<LastAudit> {
     let mut verify = Command::new(paths::own_executable()?);
     verify
         .args(["verify", "--for-host", "--ledger"])
@@ -122,6 +117,15 @@ async fn verify(global: &Global, ledger: &LedgerId) -> anyhow::Result<LastAudit>
     let mut good = output.status.success();
     if good && let Some(loss) = loss_on_server(global.clone()).await? {
         (good, said) = (false, loss.to_string());
+    }
+    // The result counts even if it cannot be stored.
+    if good {
+        host.sections().remove(FAILED);
+        tracing::info!("the daily verification of the ledger succeeded");
+    } else {
+        tracing::error!("the daily verification of the ledger failed: {said}");
+        let why = "the daily verification has failed; run `manes verify`";
+        host.sections().report(FAILED, Some(why.to_owned()));
     }
     LastAudit::store(ledger, good, said)
 }
