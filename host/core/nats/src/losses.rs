@@ -3,7 +3,10 @@
 use super::message::submitter;
 use manes_engine::content::event::EventContent;
 use manes_runtime::host::{Host, Submission, clients};
+use parking_lot::Mutex;
 use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -11,6 +14,24 @@ use tokio::time::Instant;
 /// The shortest time between two letters. It doubles while the losses go on, so that a long overload does not bury other letters.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(15 * 60);
+
+/// The numbers of lost messages that no letter has yet, by section. They outlast the sections, whose end loses the waiting messages.
+#[derive(Debug, Default)]
+pub struct UnreportedLosses(Mutex<BTreeMap<String, Arc<AtomicU64>>>);
+
+impl UnreportedLosses {
+    pub(super) fn of(&self, section: &str) -> Arc<AtomicU64> {
+        self.0.lock().entry(section.to_owned()).or_default().clone()
+    }
+
+    /// Keeps a letter for each section that has lost messages. Call this after the sections have ended, and before the host stops.
+    pub async fn report(&self, host: &Host) {
+        let all = std::mem::take(&mut *self.0.lock());
+        for (section, count) in all {
+            Losses::new(&section, &count).report(host).await;
+        }
+    }
+}
 
 /// The losses of one section.
 pub(super) struct Losses<'a> {

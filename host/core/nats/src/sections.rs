@@ -22,6 +22,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
+pub use super::losses::UnreportedLosses;
 pub use super::source::with_position;
 
 /// The longest time for which the start of a host waits for the sections.
@@ -171,6 +172,7 @@ pub async fn exchange(
     host: &Host,
     shared: Option<&SharedLedger>,
     starting: mpsc::Sender<()>,
+    unreported: &UnreportedLosses,
 ) -> Infallible {
     let mut starting = Some(starting);
     let mut running = BTreeSet::new();
@@ -179,7 +181,7 @@ pub async fn exchange(
         for section in Section::all(&host.manifest()) {
             if running.insert(section.label()) {
                 let starting = starting.clone();
-                tasks.push(Box::pin(run(ledger, host, section, starting)));
+                tasks.push(Box::pin(run(ledger, host, section, starting, unreported)));
             }
         }
         drop(starting.take());
@@ -240,13 +242,17 @@ async fn run(
     host: &Host,
     section: Section,
     starting: Option<mpsc::Sender<()>>,
+    unreported: &UnreportedLosses,
 ) -> String {
     let (label, name) = (section.label(), section.name.as_str());
     let report = |why: Option<String>| {
         host.sections().change(&label, |state| state.problem = why);
     };
     report(None);
-    let lost = Arc::new(AtomicU64::new(0));
+    let lost: Arc<AtomicU64> = match &section.direction {
+        Direction::In(_) => unreported.of(name),
+        Direction::Out(_) => Arc::default(),
+    };
     let mut losses = Losses::new(name, &lost);
     let progress = Mutex::new(Progress::default());
     let working = async {

@@ -14,9 +14,12 @@ pub(crate) fn check(manifest: &Manifest) -> anyhow::Result<()> {
 /// Starts to exchange events, and waits until each input has tried to subscribe.
 #[cfg(feature = "nats")]
 pub(crate) async fn exchange(host: Arc<Host>, tasks: &mut JoinSet<()>) {
-    use manes_nats::sections::{self, SUBSCRIBING_MAX};
+    use manes_nats::sections::{self, SUBSCRIBING_MAX, UnreportedLosses};
     let (starting, mut subscribed) = tokio::sync::mpsc::channel(1);
-    tasks.spawn(async move { match sections::exchange(None, &host, None, starting).await {} });
+    tasks.spawn(async move {
+        let unreported = UnreportedLosses::default();
+        match sections::exchange(None, &host, None, starting, &unreported).await {}
+    });
     let _is_slow = tokio::time::timeout(SUBSCRIBING_MAX, subscribed.recv()).await;
 }
 

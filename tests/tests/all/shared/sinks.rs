@@ -143,6 +143,9 @@ fn waiting_messages_outlast_a_change_of_another_section_and_a_stop_counts_them()
             .stderr
             .contains("on a plain subject are lost")
     );
+    let _up = desk.up();
+    let letters = json!(listed(&desk, "dead", 1)).to_string();
+    assert!(letters.contains("on a plain subject are lost"), "{letters}");
 }
 
 #[test]

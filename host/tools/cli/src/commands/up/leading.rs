@@ -15,7 +15,7 @@ use crate::{daily_verification, paths};
 use anyhow::Context as _;
 use manes_cluster::{RemoteListener, SharedLedger};
 use manes_ledger::{LedgerError, SharedLogError};
-use manes_nats::sections::SUBSCRIBING_MAX;
+use manes_nats::sections::{SUBSCRIBING_MAX, UnreportedLosses};
 use manes_partitions::Member;
 use manes_runtime::host::Host;
 use manes_server::FrontDoor;
@@ -31,6 +31,8 @@ use tokio::task::JoinHandle;
 
 /// Time limit for telling clients that the host has stopped.
 const FAREWELL: Duration = Duration::from_secs(1);
+/// Time limit for recording the messages that a stop loses.
+const LAST_LETTERS: Duration = Duration::from_secs(5);
 
 /// Reasons to stop that are not errors.
 enum ServeEnd {
@@ -125,15 +127,21 @@ pub(super) async fn run(
         .then(|| (HostClient::Own(api, host.clone()), process.starting.take()));
     let late = process.parts.providers.late.clone().unwrap_or_default();
     let (starting, subscribed) = mpsc::channel(1);
+    let unreported = UnreportedLosses::default();
     let ended = match begun {
         Ok(()) => tokio::select! {
             served = serve(global, &host, (&path, &links), subscribed, process, signals) => served,
-            never = Box::pin(manes_nats::sections::exchange(address.as_ref(), &host, shared.as_ref(), starting)) => match never {},
+            never = Box::pin(manes_nats::sections::exchange(address.as_ref(), &host, shared.as_ref(), starting, &unreported)) => match never {},
             never = background_work(global, &host, watching, shared.as_ref().map(|shared| (shared, member.as_ref())), public_url) => match never {},
             never = outcomes::take_own(&host, &late), if shared.is_some() => match never {},
         },
         Err(error) => Err(error.into()),
     };
+    if matches!(ended, Ok(ServeEnd::Interrupted)) {
+        // The log has the numbers too, so a stuck ledger need not hold up the stop.
+        let _is_stuck =
+            tokio::time::timeout(LAST_LETTERS, Box::pin(unreported.report(&host))).await;
+    }
     // This must happen while the ledger is locked. Later the socket may belong to another host.
     let _missing = std::fs::remove_file(&path);
     // From here on the host accepts no new clients. It tells clients that wait for a flow that it
