@@ -299,15 +299,10 @@ async fn run(
         never = Box::pin(working) => match never {},
     }
     losses.report(host).await;
-    if let Direction::Out(output) = &section.direction {
-        // A new topic has already got its own position.
-        let is_moved =
-            (host.manifest().nats.outputs.get(name)).is_some_and(|new| new.topic != output.topic);
-        if !is_moved
-            && let Err(error) = Box::pin(note_progress(host, (name, output), &progress)).await
-        {
-            tracing::warn!("[{label}] may repeat its last messages: {error}");
-        }
+    if let Direction::Out(output) = &section.direction
+        && let Err(error) = Box::pin(note_progress(host, (name, output), &progress)).await
+    {
+        tracing::warn!("[{label}] may repeat its last messages: {error}");
     }
     section.label()
 }

@@ -7,13 +7,14 @@ use super::{WINDOW, last_restore};
 use crate::{RETRY, cloud_events};
 use manes_cluster::{FailedBatch, LastRestore, OutgoingMessage, Publisher, ServerError};
 use manes_engine::content::event::{Event, KEPT};
+use manes_engine::journal::MemoryChange;
 use manes_format::record::{Envelope, RecordKind};
 use manes_ledger::Entry;
 use manes_runtime::host::Host;
 use manes_runtime::manifest::{NatsFormat, NatsOutput, PassedHeader};
 use parking_lot::Mutex;
 use percent_encoding::percent_encode_byte;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -38,16 +39,18 @@ pub(super) struct Progress {
 struct Noted {
     next: u64,
     settled: Option<String>,
+    /// The version of the position's entry.
+    version: u64,
 }
 
 impl Noted {
-    /// Writes the progress into the ledger.
+    /// Writes the progress into the ledger. Returns false if a change of the manifest has replaced the position.
     async fn update(
         &mut self,
         host: &Host,
         (name, section): (&str, &NatsOutput),
         progress: &Mutex<Progress>,
-    ) -> Result<(), ServerError> {
+    ) -> Result<bool, ServerError> {
         let (next, settled) = {
             let progress = progress.lock();
             let records = Vec::from_iter(progress.settled.iter().map(u64::to_string));
@@ -56,20 +59,42 @@ impl Noted {
                 (!records.is_empty()).then(|| records.join(" ")),
             )
         };
-        if next > self.next {
-            let key = NatsOutput::position_key(name);
-            let written = host.write_memory(key, Some(section.position(next)), None, "host");
-            written.await.map_err(ServerError::new)?;
-            self.next = next;
+        if next <= self.next && settled == self.settled {
+            return Ok(true);
         }
+        let next = next.max(self.next);
+        let position = MemoryChange {
+            value: Some(section.position(next)),
+            expected: Some(self.version),
+            ..MemoryChange::default()
+        };
+        let mut changes = BTreeMap::from([(NatsOutput::position_key(name), position)]);
         if settled != self.settled {
-            let key = NatsOutput::settled_key(name);
-            let written = host.write_memory(key, settled.clone(), None, "host");
-            written.await.map_err(ServerError::new)?;
-            self.settled = settled;
+            let change = MemoryChange {
+                value: settled.clone(),
+                ..MemoryChange::default()
+            };
+            changes.insert(NatsOutput::settled_key(name), change);
         }
-        Ok(())
+        let is_written = host
+            .write_together(changes)
+            .await
+            .map_err(ServerError::new)?;
+        if is_written {
+            (self.next, self.settled) = (next, settled);
+            self.version += 1;
+        }
+        Ok(is_written)
     }
+}
+
+/// The error of a section whose position is replaced. Unless the change of the manifest fails, the section ends before it gets this.
+async fn replaced(name: &str) -> ServerError {
+    tokio::time::sleep(RETRY).await;
+    let key = NatsOutput::position_key(name);
+    ServerError::new(format!(
+        "the position {key} in the memory is missing or has changed; restart the host if this lasts"
+    ))
 }
 
 /// Notes the confirmations that the ledger may lack. This needs no server, which may stay away until the host stops.
@@ -82,8 +107,10 @@ pub(super) async fn note_progress(
     if !is_busy {
         return Ok(());
     }
-    let mut noted = recall(host, name, progress).await?;
-    noted.update(host, (name, section), progress).await
+    if let Some(mut noted) = recall(host, (name, section), progress).await? {
+        noted.update(host, (name, section), progress).await?;
+    }
+    Ok(())
 }
 
 fn label(name: &str) -> String {
@@ -102,7 +129,7 @@ pub(super) async fn count_unpublished(
     progress: &Mutex<Progress>,
 ) {
     // The section may never reach its server.
-    while recall(host, name, progress).await.is_err() {
+    while !matches!(recall(host, (name, section), progress).await, Ok(Some(_))) {
         tokio::time::sleep(RETRY).await;
     }
     let (mut waiting, mut read) = (BTreeSet::new(), 0);
@@ -133,29 +160,33 @@ pub(super) async fn count_unpublished(
     }
 }
 
-/// Adds what the ledger has noted to `progress`.
-async fn recall(host: &Host, name: &str, progress: &Mutex<Progress>) -> Result<Noted, ServerError> {
+/// Adds what the ledger has noted to `progress`. Returns `None` if it has no position for this name and this topic.
+async fn recall(
+    host: &Host,
+    (name, section): (&str, &NatsOutput),
+    progress: &Mutex<Progress>,
+) -> Result<Option<Noted>, ServerError> {
     let entries = host.memory().entries().await.map_err(ServerError::new)?;
     let key = NatsOutput::position_key(name);
     let stored = entries.get(&key).map_err(ServerError::new)?;
     let settled = entries.get(&NatsOutput::settled_key(name));
     let noted_settled = settled.map_err(ServerError::new)?.map(|entry| entry.value);
     drop(entries);
+    let version = stored.as_ref().map_or(0, |entry| entry.version);
     let noted = stored.and_then(|entry| NatsOutput::read_position(&entry.value));
-    let (noted, _) = noted.ok_or_else(|| {
-        ServerError::new(format!(
-            "the memory lacks the position {key}; restart the host"
-        ))
-    })?;
+    let Some((noted, _)) = noted.filter(|(_, topic)| *topic == section.topic) else {
+        return Ok(None);
+    };
     let mut progress = progress.lock();
     for record in noted_settled.as_deref().unwrap_or_default().split(' ') {
         progress.settled.extend(record.parse::<u64>().ok());
     }
     progress.next = progress.next.max(noted);
-    Ok(Noted {
+    Ok(Some(Noted {
         next: noted,
         settled: noted_settled,
-    })
+        version,
+    }))
 }
 
 /// Publishes the events of `[nats.out.NAME]`. Its position is in the ledger, because the user's stream may forget its messages.
@@ -165,7 +196,9 @@ pub(super) async fn publish_section(
     publisher: Publisher,
     progress: &Mutex<Progress>,
 ) -> Result<Infallible, ServerError> {
-    let noted = recall(host, name, progress).await?;
+    let Some(noted) = recall(host, (name, section), progress).await? else {
+        return Err(replaced(name).await);
+    };
     let next = progress.lock().next;
     let target = Section {
         host,
@@ -339,7 +372,10 @@ impl Section<'_> {
 
     async fn note(&mut self) -> Result<(), ServerError> {
         let section = (self.name, self.section);
-        self.noted.update(self.host, section, self.progress).await
+        match self.noted.update(self.host, section, self.progress).await? {
+            true => Ok(()),
+            false => Err(replaced(self.name).await),
+        }
     }
 }
 

@@ -70,6 +70,23 @@ impl Host {
         });
         work.await.unwrap_or(Err(HostError::Stopped))
     }
+
+    /// Changes entries of the host's own in one append. Returns false, and changes nothing, if one lacks its expected version.
+    ///
+    /// # Errors
+    /// The memory or the ledger failed.
+    pub async fn write_together(
+        &self,
+        changes: BTreeMap<String, MemoryChange>,
+    ) -> Result<bool, HostError> {
+        let writer = MemoryWriter::of(&self.context);
+        let work = tokio::spawn(writer.write(changes, None, None, "host".to_owned()));
+        match work.await.map_err(|_| HostError::Stopped)? {
+            Ok(()) => Ok(true),
+            Err(MemoryError::Conflict { .. }) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
 }
 
 /// The user with whom an entry is erased. With `may_add`, this can be a new user.
