@@ -200,6 +200,12 @@ impl NatsOutput {
         format!("nats/{name}/removed")
     }
 
+    /// The key of the memory with the ending of the ids of the section `name`, unless that is its name.
+    #[must_use]
+    pub fn ending_key(name: &str) -> String {
+        format!("nats/{name}/ending")
+    }
+
     /// The value of a position. It names the topic too, because a position says nothing about the events of another one.
     #[must_use]
     pub fn position(&self, record: u64) -> String {

@@ -138,7 +138,7 @@ impl AllEvents<'_> {
     async fn is_stored(&mut self, event: &Event) -> Result<bool, ServerError> {
         let lookup = Lookup {
             host: self.host,
-            section: None,
+            ending: None,
             reader: self.outgoing.reader(),
             restore: self.restore,
         };

@@ -41,6 +41,8 @@ struct Noted {
     settled: Option<String>,
     /// The version of the position's entry.
     version: u64,
+    /// The ending of the section's ids, which outlasts a renaming.
+    ending: String,
 }
 
 impl Noted {
@@ -171,6 +173,8 @@ async fn recall(
     let stored = entries.get(&key).map_err(ServerError::new)?;
     let settled = entries.get(&NatsOutput::settled_key(name));
     let noted_settled = settled.map_err(ServerError::new)?.map(|entry| entry.value);
+    let ending = entries.get(&NatsOutput::ending_key(name));
+    let ending = ending.map_err(ServerError::new)?;
     drop(entries);
     let version = stored.as_ref().map_or(0, |entry| entry.version);
     let noted = stored.and_then(|entry| NatsOutput::read_position(&entry.value));
@@ -186,6 +190,7 @@ async fn recall(
         next: noted,
         settled: noted_settled,
         version,
+        ending: ending.map_or_else(|| name.to_owned(), |entry| entry.value),
     }))
 }
 
@@ -262,7 +267,7 @@ impl Section<'_> {
         };
         let lookup = Lookup {
             host: self.host,
-            section: Some(self.name),
+            ending: Some(self.noted.ending.as_str()),
             reader,
             restore: self.restore,
         };
@@ -284,7 +289,7 @@ impl Section<'_> {
             ),
         };
         let own = [
-            (ID_HEADER, message_id(event, self.name)),
+            (ID_HEADER, message_id(event, &self.noted.ending)),
             ("Content-Type", one_line(content_type)),
             (FLOW_HEADER, event.flow.to_string()),
             (SENDER_HEADER, self.host.ledger().id().to_string()),

@@ -23,8 +23,8 @@ const RESTORE_SKEW_NS: u64 = 60_000_000_000;
 const FOUND_MAX: usize = 2_000_000;
 
 /// Another section may publish the same event to the same stream.
-pub(super) fn message_id(event: &Event, section: &str) -> String {
-    format!("{}-{section}", event.key)
+pub(super) fn message_id(event: &Event, ending: &str) -> String {
+    format!("{}-{ending}", event.key)
 }
 
 /// The first record of an event's flow.
@@ -66,8 +66,8 @@ struct Search {
 /// A stream with the present connection to it.
 pub(super) struct Lookup<'a> {
     pub(super) host: &'a Host,
-    /// `None` for the stream `out` of a shared ledger.
-    pub(super) section: Option<&'a str>,
+    /// The ending of a section's ids, or `None` for the stream `out` of a shared ledger.
+    pub(super) ending: Option<&'a str>,
     pub(super) reader: StreamReader<'a>,
     pub(super) restore: LastRestore,
 }
@@ -218,9 +218,10 @@ impl Lookup<'_> {
     ) -> Result<(), ServerError> {
         while !search.rest.is_empty() && search.reached_ns <= until_ns {
             if search.found.len() >= FOUND_MAX {
-                let cure = self
-                    .section
-                    .map_or("purge the stream", |_| "rename the section");
+                let cure = self.ending.map_or(
+                    "purge the stream",
+                    |_| "remove the section and later add it under another name",
+                );
                 return Err(ServerError::new(format!(
                     "its stream has over {FOUND_MAX} messages that the ledger does not know as published; restore a later backup, or {cure} if it may store them again"
                 )));
@@ -231,8 +232,8 @@ impl Lookup<'_> {
                 search.rest = Range::default();
                 break;
             };
-            let (key, section) = id.split_once('-').unzip();
-            if section == self.section
+            let (key, ending) = id.split_once('-').unzip();
+            if ending == self.ending
                 && let Ok(key) = key.unwrap_or(id.as_str()).parse::<EventKey>()
                 && first.map_or(Ok(true), |first| self.reaches(&flow, first))?
             {

@@ -444,3 +444,56 @@ fn a_forbidden_subject_blocks_no_other_but_events_wait_while_all_are_forbidden()
         assert!(letters.contains("to publish on a.do"), "{letters}");
     }
 }
+
+#[test]
+fn a_renamed_section_continues_with_its_ids_and_shares_them_with_no_other() {
+    let server = NatsServer::start("");
+    let desk = desk(&server, SINK);
+    let name = |names: &[&str]| {
+        let section = |name: &&str| SINK.replace(".o]", &format!(".{name}]"));
+        let sections = Vec::from_iter(names.iter().map(section)).join("\n");
+        let url = server.ledger("", "");
+        desk.write_manifest(&super::manifest(&format!(
+            "[nats]\nurl = '{url}'\n{sections}"
+        )));
+    };
+    let ending = |sequence: u64| {
+        until("the message", || {
+            (stored(&server) >= sequence).then_some(())
+        });
+        let request = json!({ "seq": sequence });
+        let found = server
+            .client()
+            .insist("$JS.API.STREAM.MSG.GET.DONE", &request);
+        let head = STANDARD.decode(found["message"]["hdrs"].as_str().unwrap());
+        let head = String::from_utf8(head.unwrap()).unwrap();
+        let id = head
+            .lines()
+            .find_map(|line| line.strip_prefix("Nats-Msg-Id: "));
+        id.unwrap().split_once('-').unwrap().1.to_owned()
+    };
+    let apply_and_emit = |names: &[&str]| {
+        name(names);
+        manes(&desk, "apply").ok();
+        emit(&desk, &[1]);
+    };
+    emit(&desk, &[1]);
+    create(&server, &json!({ "name": "DONE", "subjects": ["a.out"] }));
+    name(&["p"]);
+    let _up = desk.up();
+    assert_eq!(ending(1), "o", "the backlog of the old name");
+    apply_and_emit(&["o"]);
+    assert_eq!(ending(2), "o");
+    apply_and_emit(&["p"]);
+    assert_eq!(ending(3), "o");
+    until("the end of the old section", || {
+        let said = manes(&desk, "doctor").run().stdout;
+        (said.contains("[nats.out.p] is running") && !said.contains("[nats.out.o]")).then_some(())
+    });
+    apply_and_emit(&["o", "p"]);
+    let mut endings = [ending(4), ending(5)];
+    endings.sort();
+    assert_eq!(endings, ["o", "o~2"]);
+    assert_eq!(stored(&server), 5);
+    assert!(listed(&desk, "dead", 0).is_empty());
+}

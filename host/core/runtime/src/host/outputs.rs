@@ -3,6 +3,7 @@
 use super::{Host, HostError, Submission};
 use crate::manifest::{Manifest, NatsOutput};
 use manes_engine::content::event::{EventContent, KEPT, NATS_SECTION};
+use manes_engine::journal::MemoryChange;
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::FlowId;
 use manes_format::record::RecordKind;
@@ -21,6 +22,8 @@ struct Position {
     topics: Pattern,
     settled: BTreeSet<u64>,
     is_removed: bool,
+    /// The ending of the ids of its messages. No two positions have the same.
+    ending: String,
 }
 
 impl Position {
@@ -34,7 +37,9 @@ impl Position {
             let (next, topics) = NatsOutput::read_position(value)?;
             let settled = values.get(&NatsOutput::settled_key(name));
             let settled = settled.map_or("", String::as_str).split(' ');
+            let ending = values.get(&NatsOutput::ending_key(name));
             Some(Self {
+                ending: ending.map_or(name, String::as_str).to_owned(),
                 name: name.to_owned(),
                 next,
                 topics,
@@ -56,6 +61,7 @@ impl Position {
             topics,
             settled: BTreeSet::new(),
             is_removed: false,
+            ending: String::new(),
         }))
     }
 
@@ -70,6 +76,69 @@ impl Position {
         let topic: Topic = envelope.topic.as_ref().filter(|_| is_open)?.parse().ok()?;
         self.topics.matches(&topic).then_some(topic)
     }
+}
+
+/// The changes that give the section `name` this position, or that remove its entries. The settled records are text.
+fn entries_of(
+    name: &str,
+    position: Option<String>,
+    settled: Option<String>,
+    ending: Option<&str>,
+) -> BTreeMap<String, MemoryChange> {
+    let ending = ending.filter(|ending| *ending != name).map(str::to_owned);
+    let values = [
+        (NatsOutput::position_key(name), position),
+        (NatsOutput::settled_key(name), settled),
+        (NatsOutput::ending_key(name), ending),
+        (NatsOutput::removed_key(name), None),
+    ];
+    let change = |value| MemoryChange {
+        value,
+        ..MemoryChange::default()
+    };
+    BTreeMap::from(values.map(|(key, value)| (key, change(value))))
+}
+
+/// The changes that move the position of each renamed section. A section is renamed if it is the only one with its topic that
+/// `manifest` removes, and `manifest` adds exactly one with that topic.
+fn renamings(positions: &[Position], manifest: &Manifest) -> BTreeMap<String, MemoryChange> {
+    let outputs = &manifest.nats.outputs;
+    let present = Vec::from_iter(positions.iter().filter(|known| !known.is_removed));
+    let mut changes = BTreeMap::new();
+    for (name, output) in outputs {
+        let added = outputs.iter().filter(|(other, section)| {
+            section.topic == output.topic && present.iter().all(|known| known.name != **other)
+        });
+        let removed = present
+            .iter()
+            .filter(|known| known.topics == output.topic && !outputs.contains_key(&known.name));
+        let (added, removed) = (Vec::from_iter(added), Vec::from_iter(removed));
+        if let ([(new, _)], [old]) = (added.as_slice(), removed.as_slice())
+            && *new == name
+        {
+            let records = Vec::from_iter(old.settled.iter().map(u64::to_string));
+            let settled = (!records.is_empty()).then(|| records.join(" "));
+            let position = Some(output.position(old.next));
+            changes.extend(entries_of(
+                name,
+                position,
+                settled,
+                Some(old.ending.as_str()),
+            ));
+            changes.extend(entries_of(&old.name, None, None, None));
+        }
+    }
+    changes
+}
+
+/// The ending for the ids of a new section. A renamed one may still use this name. A restored ledger chooses the same again.
+fn free_ending(name: &str, positions: &[Position]) -> String {
+    let (mut ending, mut number) = (name.to_owned(), 1_u64);
+    while positions.iter().any(|known| known.ending == ending) {
+        number += 1;
+        ending = format!("{name}~{number}");
+    }
+    ending
 }
 
 /// An event that a section has not published.
@@ -160,11 +229,17 @@ impl Host {
 
     /// Lets each new section begin at the next record. No event of its agents is recorded before that. A section with a new topic does
     /// the same, unless it has not yet published all events of its old one. A removed section keeps its position, but no events.
+    /// A renamed section continues.
     pub(super) async fn begin_outputs(&self, manifest: &Manifest) -> Result<(), HostError> {
         if self.script.is_some() {
             return Ok(());
         }
-        let (outputs, positions) = (&manifest.nats.outputs, self.output_positions().await?);
+        let (outputs, mut positions) = (&manifest.nats.outputs, self.output_positions().await?);
+        let renamed = renamings(&positions, manifest);
+        if !renamed.is_empty() {
+            self.write_together(renamed).await?;
+            positions = self.output_positions().await?;
+        }
         for (name, output) in outputs {
             let end = *self.ledger().ordered().borrow();
             let known = positions.iter().find(|known| known.name == *name).cloned();
@@ -182,7 +257,12 @@ impl Host {
                         .await?;
                     waiting.first().map_or(end, |event| event.record)
                 }
-                None => end,
+                None => {
+                    let (position, ending) = (output.position(end), free_ending(name, &positions));
+                    let entries = entries_of(name, Some(position), None, Some(ending.as_str()));
+                    self.write_together(entries).await?;
+                    continue;
+                }
             };
             let key = NatsOutput::position_key(name);
             self.write_memory(key, Some(output.position(next)), None, "host")
