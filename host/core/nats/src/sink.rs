@@ -321,17 +321,19 @@ impl Section<'_> {
         Ok(())
     }
 
-    /// Sends the events with other topics from the record `next` on, one by one, until the server allows one.
-    async fn find_allowed(&mut self, mut next: u64) -> Result<(), ServerError> {
+    /// Sends the events with other topics from the record `next` on, one by one, until the server allows one. Returns its record.
+    async fn find_allowed(&mut self, mut next: u64) -> Result<Option<u64>, ServerError> {
         let host = self.host;
         let ledger = &**host.ledger();
         let end = *ledger.durable().borrow();
-        while next < end && !self.publisher.may_publish() {
+        while next < end {
             let from = next;
             send_batch(ledger, &mut *self, &mut next).await?;
+            let has_sent = self.publisher.has_sent();
             match self.publisher.finish_batch().await {
-                Ok(()) if self.publisher.may_publish() => {
+                Ok(()) if has_sent => {
                     self.progress.lock().settled.insert(next - 1);
+                    return Ok(Some(next - 1));
                 }
                 Ok(()) if next == from => break,
                 Ok(()) => {}
@@ -339,7 +341,7 @@ impl Section<'_> {
                 Err(failed) => self.avoid(&failed),
             }
         }
-        Ok(())
+        Ok(None)
     }
 
     fn avoid(&mut self, failed: &FailedBatch) {
@@ -348,8 +350,8 @@ impl Section<'_> {
         self.avoided.extend(subjects.take(room));
     }
 
-    /// Gives up the events with forbidden subjects if the server allows another subject. Otherwise the fault lies with the whole
-    /// section, and its events wait. Returns the record from which to continue.
+    /// Gives up the events with forbidden subjects that precede one which the server has allowed after the refusal. Without such an
+    /// event, the fault may lie with the whole section, so they wait. Returns the record from which to continue.
     async fn pass_forbidden(&mut self, failed: FailedBatch) -> Result<u64, ServerError> {
         let Some((_, subject)) = failed.forbidden.first() else {
             return Err(failed.error);
@@ -358,20 +360,36 @@ impl Section<'_> {
             return Err(failed.error);
         }
         self.avoid(&failed);
-        let searched = self.find_allowed(failed.record + 1).await;
-        self.avoided.clear();
-        searched?;
-        if !self.publisher.may_publish() {
+        let allowed = match failed.confirmed.last() {
+            Some(record) => Some(*record),
+            None => self.find_allowed(failed.record + 1).await?,
+        };
+        let forbidden = std::mem::take(&mut self.avoided);
+        let Some(allowed) = allowed else {
             return Err(failed.error);
-        }
-        for (record, subject) in &failed.forbidden {
-            let event = event_at(&**self.host.ledger(), *record)?;
-            if let Some(event) = event {
-                let reason = format!("the server forbids this user to publish on {subject}");
-                self.give_up(*record, event, &reason).await?;
+        };
+        let mut next = failed.record;
+        while next < allowed {
+            let entries = self.host.ledger().read_durable(next, WINDOW);
+            let entries = entries.map_err(ServerError::new)?;
+            next = entries.last().map_or(allowed, |last| last.index + 1);
+            for entry in entries {
+                let (record, envelope) = (entry.index, &entry.envelope);
+                let is_settled = self.progress.lock().settled.contains(&record);
+                if record < allowed
+                    && !is_settled
+                    && envelope.kind() == RecordKind::Event
+                    && is_for(self.section, envelope)
+                    && let Some(topic) = envelope.topic.as_deref()
+                    && forbidden.contains(topic)
+                    && let Some(event) = event_at(&**self.host.ledger(), record)?
+                {
+                    let reason = format!("the server forbids this user to publish on {topic}");
+                    self.give_up(record, event, &reason).await?;
+                }
             }
         }
-        self.note().await?;
+        // The next batch moves the position behind these events, so the ledger need not list them as settled.
         Ok(failed.record)
     }
 

@@ -497,3 +497,24 @@ fn a_renamed_section_continues_with_its_ids_and_shares_them_with_no_other() {
     assert_eq!(stored(&server), 5);
     assert!(listed(&desk, "dead", 0).is_empty());
 }
+
+#[test]
+fn forbidden_events_wait_until_the_server_allows_a_later_one() {
+    let server = NatsServer::start(
+        "no_auth_user: ada\nauthorization { users = [{ user: ada, password: pw, permissions: { publish: { deny: \"a.do\" } } }] }",
+    );
+    create(&server, &json!({ "name": "DONE", "subjects": ["a.>"] }));
+    let desk = desk(&server, &SINK.replace("a.out", "a.>"));
+    emit(&desk, &[1]);
+    emit(&desk, &[]);
+    emit(&desk, &[]);
+    let up = desk.up();
+    until("the refusal", || {
+        let errors = up.errors();
+        errors.contains("let this user publish there").then_some(())
+    });
+    assert_eq!(listed(&desk, "dead", 1).len(), 1);
+    emit(&desk, &[2]);
+    assert_eq!(listed(&desk, "dead", 4).len(), 4);
+    assert_eq!(stored(&server), 2);
+}

@@ -72,8 +72,6 @@ pub struct Publisher {
     settings: Option<Config>,
     batch: Vec<Sent>,
     forbidden: ForbiddenSubjects,
-    /// The subject of the last message that has arrived, unless it was forbidden since.
-    permitted: Option<String>,
     bytes: usize,
     /// False until a message has arrived. A stream that keeps refusing one message must not get the later ones again and again.
     has_succeeded: bool,
@@ -100,7 +98,6 @@ impl Publisher {
             settings: None,
             batch: Vec::new(),
             forbidden,
-            permitted: None,
             bytes: 0,
             has_succeeded: false,
         };
@@ -132,10 +129,10 @@ impl Publisher {
             .map(|settings| settings.duplicate_window)
     }
 
-    /// True if the server is known to allow at least one subject.
+    /// True if the present batch has a message.
     #[must_use]
-    pub const fn may_publish(&self) -> bool {
-        self.permitted.is_some()
+    pub const fn has_sent(&self) -> bool {
+        !self.batch.is_empty()
     }
 
     /// Shows the messages on the section's subjects, if there is a stream.
@@ -258,13 +255,12 @@ impl Publisher {
             };
             match outcome {
                 Outcome::Arrived => {
-                    (self.has_succeeded, self.permitted) = (true, Some(subject));
+                    self.has_succeeded = true;
                     if let Some(failed) = &mut failed {
                         failed.confirmed.push(record);
                     }
                 }
                 Outcome::Forbidden => {
-                    self.permitted.take_if(|permitted| *permitted == subject);
                     let failed =
                         failed.get_or_insert_with(|| batch_from(record, violation(&subject)));
                     if failed.record == record || !failed.forbidden.is_empty() {
