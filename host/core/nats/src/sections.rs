@@ -112,11 +112,13 @@ pub async fn try_all(
         let reached = async {
             let server = connect().await?;
             let stream = output.stream.as_deref();
-            match Publisher::open(server, stream, subjects_of(output))
-                .await?
-                .duplicate_window()
-                == Some(Duration::ZERO)
-            {
+            let publisher = Publisher::open(server, stream, subjects_of(output)).await?;
+            if publisher.discards_all() {
+                return Err(ServerError::new(
+                    "its stream discards every message, because it has interest retention and no consumer; create the consumer first",
+                ));
+            }
+            match publisher.duplicate_window() == Some(Duration::ZERO) {
                 true => Err(ServerError::new(
                     "its stream stores a message twice if a confirmation is lost; give the stream a `duplicate_window`",
                 )),

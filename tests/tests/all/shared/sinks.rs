@@ -518,3 +518,19 @@ fn forbidden_events_wait_until_the_server_allows_a_later_one() {
     assert_eq!(listed(&desk, "dead", 4).len(), 4);
     assert_eq!(stored(&server), 2);
 }
+
+#[test]
+fn doctor_reports_a_stream_that_discards_every_result() {
+    let server = NatsServer::start("");
+    let settings = json!({ "name": "DONE", "subjects": ["a.out"], "retention": "interest" });
+    create(&server, &settings);
+    let desk = desk(&server, SINK);
+    let said = || manes(&desk, "doctor").run().stdout;
+    assert!(said().contains("discards every message"));
+    let config = json!({ "durable_name": "reader", "ack_policy": "explicit" });
+    server.client().insist(
+        "$JS.API.CONSUMER.DURABLE.CREATE.DONE.reader",
+        &json!({ "stream_name": "DONE", "config": config }),
+    );
+    assert!(said().contains("[nats.out.o] reaches its server"));
+}

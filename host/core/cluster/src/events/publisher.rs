@@ -6,7 +6,7 @@ use crate::forbidden::ForbiddenSubjects;
 use crate::server::ServerError;
 use async_nats::jetstream::context::PublishAckFuture;
 use async_nats::jetstream::message::PublishMessage;
-use async_nats::jetstream::stream::{Config, DiscardPolicy, StorageType};
+use async_nats::jetstream::stream::{Config, DiscardPolicy, RetentionPolicy, StorageType};
 use manes_policy::topic::Pattern;
 use std::fmt::Display;
 use std::time::Duration;
@@ -70,6 +70,8 @@ pub struct Publisher {
     subjects: String,
     /// The settings of the stream, as they were last read.
     settings: Option<Config>,
+    /// The number of its consumers at that time.
+    consumers: usize,
     batch: Vec<Sent>,
     forbidden: ForbiddenSubjects,
     bytes: usize,
@@ -96,6 +98,7 @@ impl Publisher {
             stream: stream.map(str::to_owned),
             subjects: subjects.to_owned(),
             settings: None,
+            consumers: 0,
             batch: Vec::new(),
             forbidden,
             bytes: 0,
@@ -118,6 +121,7 @@ impl Publisher {
             )));
         }
         self.settings = Some(settings);
+        self.consumers = found.cached_info().state.consumer_count;
         Ok(())
     }
 
@@ -127,6 +131,13 @@ impl Publisher {
         self.settings
             .as_ref()
             .map(|settings| settings.duplicate_window)
+    }
+
+    /// True if the stream confirms each message and keeps none.
+    #[must_use]
+    pub fn discards_all(&self) -> bool {
+        let retention = self.settings.as_ref().map(|settings| settings.retention);
+        retention == Some(RetentionPolicy::Interest) && self.consumers == 0
     }
 
     /// True if the present batch has a message.
