@@ -8,7 +8,9 @@ use crate::stored::{self, StoredMessage};
 use async_nats::jetstream::Context;
 use manes_format::record::RecordKind;
 use manes_ledger::Ledger;
+use serde::Deserialize;
 use serde_json::json;
+use std::time::UNIX_EPOCH;
 
 /// The header with the sequence number at which the run of a message begins. The first run has none.
 pub(crate) const RUN_HEADER: &str = "Manes-Run";
@@ -28,6 +30,19 @@ pub(crate) struct PublishedEvent {
     pub(crate) record: u64,
     pub(crate) id: String,
     pub(crate) run: u64,
+    /// The time of its record. An event that is repeated after a restore has the same id, and may get the same number.
+    time_ns: Option<u64>,
+}
+
+/// The time in a CloudEvent that a host has written.
+fn time_of(payload: &[u8]) -> Option<u64> {
+    #[derive(Deserialize)]
+    struct Timed {
+        time: String,
+    }
+    let Timed { time } = serde_json::from_slice(payload).ok()?;
+    let time = humantime::parse_rfc3339(&time).ok()?;
+    u64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_nanos()).ok()
 }
 
 impl PublishedEvent {
@@ -38,6 +53,7 @@ impl PublishedEvent {
             .map_err(ServerError::new)?
             .pop();
         let own = own.filter(|own| own.envelope.kind() == RecordKind::Event);
+        let own = own.filter(|own| self.time_ns.is_none_or(|time| time == own.envelope.time_ns));
         let key = own.and_then(|own| own.envelope.event);
         Ok(key.is_some_and(|key| key.to_string() == self.id))
     }
@@ -45,6 +61,7 @@ impl PublishedEvent {
     fn of(stored: &StoredMessage) -> Option<Self> {
         Some(Self {
             sequence: stored.message.sequence,
+            time_ns: time_of(&stored.message.payload),
             record: stored.number(RECORD_HEADER)?,
             id: stored.header("Nats-Msg-Id").unwrap_or_default().to_owned(),
             run: stored
@@ -96,5 +113,17 @@ impl Published {
             }
         }
         Ok(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::time_of;
+
+    #[test]
+    fn a_message_tells_the_exact_time_of_its_record() {
+        let event = br#"{"data":{"time":"noon"},"time":"1970-01-01T00:00:01.000000007Z"}"#;
+        assert_eq!(time_of(event), Some(1_000_000_007));
+        assert_eq!(time_of(b"{}"), None);
     }
 }
