@@ -6,6 +6,7 @@ mod delayed;
 mod duty;
 mod gathering;
 mod incoming;
+mod known;
 mod losses;
 mod message;
 mod order;

@@ -1,6 +1,7 @@
 //! Connects the sections of `[nats]` to their server. Each has its own connection, so a fault of one stops no other.
 
 use super::incoming::{Origin, receive_from};
+use super::known::consumer_name;
 use super::losses::Losses;
 use super::sink::{Progress, count_unpublished, note_progress, publish_section};
 use super::source::{self, Source};
@@ -22,8 +23,8 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
+pub use super::known::KnownInputs;
 pub use super::losses::UnreportedLosses;
-pub use super::source::with_position;
 
 /// The longest time for which the start of a host waits for the sections.
 pub const SUBSCRIBING_MAX: Duration = Duration::from_secs(5);
@@ -94,18 +95,15 @@ fn subjects_of(output: &NatsOutput) -> &str {
 }
 
 /// Tries each section without changing anything. A success comes with a remark for the user, which may be empty.
-/// `continuing` is the result of [`with_position`].
 pub async fn try_all(
     ledger: Option<&SharedAddress>,
     manifest: &Manifest,
-    continuing: &BTreeSet<String>,
+    known: &KnownInputs,
 ) -> Vec<(String, Result<&'static str, ServerError>)> {
     let connect = || connect(ledger, Arc::new(manifest.clone()));
     let mut tried = Vec::new();
     for (name, input) in &manifest.nats.inputs {
-        let has_position = continuing.contains(name);
-        let reached =
-            async { try_input(&connect().await?, manifest, (name, input), has_position).await };
+        let reached = async { try_input(&connect().await?, manifest, (name, input), known).await };
         tried.push((format!("[nats.in.{name}]"), reached.await));
     }
     for (name, output) in &manifest.nats.outputs {
@@ -134,7 +132,7 @@ async fn try_input(
     server: &UserServer,
     manifest: &Manifest,
     (section, input): (&str, &NatsInput),
-    has_position: bool,
+    known: &KnownInputs,
 ) -> Result<&'static str, ServerError> {
     let subject = input.subject.as_ref().map(|subject| subject.as_str());
     let Some(stream) = &input.stream else {
@@ -160,6 +158,8 @@ async fn try_input(
                 .and_then(|rest| rest.split_once('-'));
             rest.is_some_and(|(_, name)| name == section)
         };
+        Box::pin(known.check_rename(server, manifest, (section, reading))).await?;
+        let has_position = known.continues(section, stream);
         Box::pin(server.check_reading(reading, is_own, has_position)).await?;
     }
     Ok(match is_queue {
@@ -335,7 +335,7 @@ async fn count_waiting(
 }
 
 fn consumer_of(host: &Host, name: &str) -> String {
-    format!("manes-{}-{name}", host.ledger().id().short())
+    consumer_name(&host.ledger().id().short(), name)
 }
 
 async fn receive(

@@ -2,6 +2,7 @@
 
 use super::duty::Duty;
 use super::gathering::Window;
+use super::known::KnownInputs;
 use super::message::{PRINCIPAL, SUBJECT, submitter};
 use super::{WINDOW, last_restore};
 use manes_cluster::{
@@ -9,17 +10,14 @@ use manes_cluster::{
     SourceProgress, StreamLook, StreamReading, StreamStart, StreamSurvey, UserServer,
 };
 use manes_engine::content::event::{Event, EventContent, KEPT};
-use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::record::RecordKind;
-use manes_ledger::records::Records;
-use manes_ledger::{Entry, LedgerError, RecordQuery};
+use manes_ledger::Entry;
 use manes_policy::grants::Edition;
 use manes_runtime::host::{Host, Submission};
-use manes_runtime::manifest::{Manifest, NatsInput, NatsStart};
+use manes_runtime::manifest::{NatsInput, NatsStart};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -58,36 +56,6 @@ pub(super) fn reading<'a>(input: &'a NatsInput, consumer: &'a str) -> Option<Str
 
 fn key(submitter: &str) -> String {
     format!("sources/{submitter}")
-}
-
-/// The `in` sections that would continue at a position in the ledger if their consumer were lost.
-///
-/// # Errors
-/// The ledger cannot be read.
-pub fn with_position(
-    ledger: &impl Records,
-    manifest: &Manifest,
-) -> Result<BTreeSet<String>, LedgerError> {
-    let (prefix, mut values) = (NatsInput::position_key(""), BTreeMap::new());
-    ledger.each_at(&ledger.positions(&RecordQuery::Memory)?, |entry| {
-        if let Some(body) = entry.body.as_deref().and_then(MemoryBody::decode)
-            && body.key.starts_with(&prefix)
-        {
-            values.insert(body.key, body.value);
-        }
-    })?;
-    let value = |key: &str| values.get(key).cloned().flatten();
-    let mut names = BTreeSet::new();
-    for (name, input) in &manifest.nats.inputs {
-        if value(&NatsInput::removed_key(name)).is_none()
-            && let Some(noted) = value(&NatsInput::position_key(name))
-            && let Ok(noted) = serde_json::from_str::<SourcePosition>(&noted)
-            && input.stream.as_deref() == Some(noted.stream())
-        {
-            names.insert(name.clone());
-        }
-    }
-    Ok(names)
 }
 
 /// A position in the ledger. It considers no message whose event has the record `records` or a later one.
@@ -157,19 +125,13 @@ async fn write_position(
 
 /// A section that is added again is a new one, unless its consumer still exists.
 async fn end_removal(host: &Host, name: &str, has_consumer: bool) -> Result<(), ServerError> {
-    if !host.memory().is_used().await.map_err(ServerError::new)? {
-        return Ok(());
-    }
-    let mark = NatsInput::removed_key(name);
-    let entries = host.memory().entries().await.map_err(ServerError::new)?;
-    let is_removed = entries.get(&mark).map_err(ServerError::new)?.is_some();
-    drop(entries);
-    if is_removed {
-        let position = (!has_consumer).then(|| NatsInput::position_key(name));
-        for key in [position, Some(mark)].into_iter().flatten() {
-            let removed = host.write_memory(key, None, None, "host");
-            removed.await.map_err(ServerError::new)?;
-        }
+    let position = (!has_consumer).then(|| NatsInput::position_key(name));
+    for key in [position, Some(NatsInput::removed_key(name))]
+        .into_iter()
+        .flatten()
+    {
+        let removed = host.write_memory(key, None, None, "host");
+        removed.await.map_err(ServerError::new)?;
     }
     Ok(())
 }
@@ -183,8 +145,12 @@ impl<'a> Source<'a> {
         registered: impl FnOnce(),
     ) -> Result<(Self, IncomingEvents), ServerError> {
         let submitter = submitter(name);
+        let (known, manifest) = (KnownInputs::of_host(host).await?, host.manifest());
+        Box::pin(known.check_rename(server, &manifest, (name, reading))).await?;
         let survey = server.survey(reading).await?;
-        end_removal(host, name, !survey.is_unread(None)).await?;
+        if known.is_removed(name) {
+            end_removal(host, name, !survey.is_unread(None)).await?;
+        }
         let noted = read_note(host, &submitter).await?;
         if survey.is_unread(noted.as_ref().map(|note| &note.position)) {
             server.check_start(reading).await?;

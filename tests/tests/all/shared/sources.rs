@@ -208,3 +208,57 @@ fn a_takeover_keeps_the_order_of_more_messages_than_it_can_hold() {
     // A message that overtook others would report them as lost, with one more flow.
     assert_flows(&server, &desk, 21);
 }
+
+#[track_caller]
+fn await_error(up: &Up, text: &str) {
+    until(text, || up.errors().contains(text).then_some(()));
+}
+
+fn edit(desk: &Desk, old: &str, new: &str) {
+    let text = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&text.replace(old, new));
+}
+
+#[test]
+fn a_renamed_source_waits_until_it_has_its_old_name_or_the_old_consumer_is_gone() {
+    let server = NatsServer::start("");
+    create(&server, &jobs());
+    let desk = desk(&server, &format!("{SECTION}start = 'new'"));
+    desk.up().terminate();
+    store(&server, 2);
+    let name = consumer(&server)["name"].take();
+    let cure = format!("nats consumer rm JOBS {}", name.as_str().unwrap());
+    edit(&desk, "in.jobs", "in.tasks");
+    let said = manes(&desk, "doctor").ok().stdout;
+    assert!(said.contains(&cure), "{said}");
+    let up = desk.up();
+    await_error(&up, &cure);
+    up.terminate();
+
+    edit(&desk, "in.tasks", "in.jobs");
+    let up = desk.up();
+    assert_flows(&server, &desk, 2);
+    up.terminate();
+
+    edit(&desk, "in.jobs", "in.tasks");
+    delete_consumer(&server);
+    let _up = desk.up();
+    until("the new consumer", || {
+        consumer(&server).is_object().then_some(())
+    });
+    store(&server, 1);
+    assert_flows(&server, &desk, 3);
+}
+
+#[test]
+fn a_source_goes_on_when_one_beside_it_is_removed() {
+    let server = NatsServer::start("");
+    create(&server, &jobs());
+    let second = "[nats.in.tasks]\nstream = 'JOBS'\n";
+    let desk = desk(&server, &format!("{SECTION}{second}"));
+    desk.up().terminate();
+    edit(&desk, second, "");
+    store(&server, 1);
+    let _up = desk.up();
+    listed(&desk, "flows", 1);
+}

@@ -3,6 +3,8 @@
 //! A message has the same id in each delivery, so reading too much is harmless. The position is in the ledger before a message is
 //! confirmed. So a message behind it that the stream no longer has is lost, and one that is confirmed was handled in lost records.
 
+use super::user_server::StreamReading;
+use manes_policy::topic::Pattern;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -41,6 +43,19 @@ impl SourcePosition {
     pub fn stream(&self) -> &str {
         &self.stream
     }
+
+    /// True if `reading` can get a message that was read for this position too.
+    #[must_use]
+    pub fn overlaps(&self, reading: StreamReading<'_>) -> bool {
+        let both = filter(&self.subject).zip(filter(reading.subject.unwrap_or_default()));
+        self.stream == reading.stream && both.is_none_or(|(own, other)| own.overlaps(&other))
+    }
+}
+
+/// The subjects that a filter lets pass. An empty one lets all pass.
+pub(super) fn filter(subject: &str) -> Option<Pattern> {
+    let subject = if subject.is_empty() { ">" } else { subject };
+    subject.parse().ok()
 }
 
 /// What a stream contains at one moment.

@@ -10,6 +10,7 @@ use crate::connect::{ConnectError, Connected, describe, failed};
 use crate::raw::RawClient;
 use crate::server::ServerError;
 use async_nats::jetstream::consumer::{AckPolicy, DeliverPolicy, Info, pull::Config as PullConfig};
+use async_nats::jetstream::context::ConsumerInfoErrorKind;
 use async_nats::jetstream::stream::{RetentionPolicy, Stream};
 use futures_util::StreamExt as _;
 use manes_policy::topic::Pattern;
@@ -127,6 +128,19 @@ impl UserServer {
         let info = found.consumer_info(consumer).await;
         let info = info.map_err(|error| self.explain(consumer, &error))?;
         Ok(info.num_pending + info.num_ack_pending as u64)
+    }
+
+    /// True if the stream has a consumer with this name.
+    ///
+    /// # Errors
+    /// The server does not answer, or lacks the stream.
+    pub async fn has_consumer(&self, stream: &str, consumer: &str) -> Result<bool, ServerError> {
+        let found = self.stream(stream, None).await?;
+        match found.consumer_info(consumer).await {
+            Ok(_) => Ok(true),
+            Err(error) if error.kind() == ConsumerInfoErrorKind::NotFound => Ok(false),
+            Err(error) => Err(self.explain(&about(consumer, stream), &error)),
+        }
     }
 
     fn events(&self, source: Source) -> IncomingEvents {

@@ -374,13 +374,11 @@ async fn nats(global: &Global) -> Vec<DoctorCheck> {
     let ledger = paths::shared_ledger(global).ok().flatten();
     // Another check reports a ledger that cannot be read.
     let has_stream = (manifest.nats.inputs.values()).any(|input| input.stream.is_some());
-    let continuing = has_stream
-        .then(|| {
-            manes_nats::sections::with_position(&context::reader(global).ok()?, &manifest).ok()
-        })
+    let known = has_stream
+        .then(|| manes_nats::sections::KnownInputs::read(&context::reader(global).ok()?).ok())
         .flatten()
         .unwrap_or_default();
-    let tried = manes_nats::sections::try_all(ledger.as_ref(), &manifest, &continuing).await;
+    let tried = manes_nats::sections::try_all(ledger.as_ref(), &manifest, &known).await;
     tried.into_iter().map(check).collect()
 }
 
