@@ -19,7 +19,7 @@ pub use publisher::{FailedBatch, OutgoingMessage, Publisher};
 pub use reader::StreamReader;
 pub use user_server::{StreamReading, UserServer};
 
-pub use progress::{LostMessages, SourcePosition, SourceProgress, StreamLook};
+pub use progress::{LossCause, LostMessages, SourcePosition, SourceProgress, StreamLook};
 pub use survey::{LastRestore, StreamStart, StreamSurvey};
 
 use crate::connect::{describe, failed};

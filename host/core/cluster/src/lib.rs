@@ -93,7 +93,7 @@ pub use events::{
     StreamReader, StreamReading, UserServer,
 };
 pub use events::{
-    LastRestore, LostMessages, SourcePosition, SourceProgress, StreamLook, StreamStart,
+    LastRestore, LossCause, LostMessages, SourcePosition, SourceProgress, StreamLook, StreamStart,
     StreamSurvey,
 };
 pub use evidence::Loss;

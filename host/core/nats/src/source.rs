@@ -6,8 +6,9 @@ use super::known::KnownInputs;
 use super::message::{PRINCIPAL, SUBJECT, submitter};
 use super::{WINDOW, last_restore};
 use manes_cluster::{
-    IncomingEvent, IncomingEvents, LostMessages, ServerError, SharedLedger, SourcePosition,
-    SourceProgress, StreamLook, StreamReading, StreamStart, StreamSurvey, UserServer,
+    IncomingEvent, IncomingEvents, LossCause, LostMessages, ServerError, SharedLedger,
+    SourcePosition, SourceProgress, StreamLook, StreamReading, StreamStart, StreamSurvey,
+    UserServer,
 };
 use manes_engine::content::event::{Event, EventContent, KEPT};
 use manes_format::record::RecordKind;
@@ -311,6 +312,7 @@ impl<'a> Source<'a> {
         let LostMessages {
             id,
             stream,
+            cause,
             count,
             doubtful,
             is_exact,
@@ -319,14 +321,17 @@ impl<'a> Source<'a> {
         let own = self.host.manifest().partition;
         let may_have_moved =
             own.is_some_and(|own| own.is_divided() && own.number == 0) && self.restored_ns > 0;
-        let why = format!(
-            "{}{count} messages have left the stream {stream} without being events of this ledger; let their senders repeat them",
-            if *is_exact && *doubtful == 0 && !may_have_moved {
-                ""
-            } else {
-                "up to "
-            }
+        let is_certain = *is_exact && *doubtful == 0 && !may_have_moved;
+        let bound = if is_certain { "" } else { "up to " };
+        let gone = format!(
+            "{bound}{count} messages have left the stream {stream} without being events of this ledger"
         );
+        let why = match cause {
+            LossCause::Gone => format!("{gone}; let their senders repeat them"),
+            LossCause::Restore => format!(
+                "{gone}; they may have been handled after the backup that was restored, so check their effects before anybody sends them again"
+            ),
+        };
         let data = json!({ "stream": stream, "messages": count, "may_be_events": doubtful });
         let letter = Submission {
             submitter: self.submitter.clone(),

@@ -32,12 +32,20 @@ pub struct SourcePosition {
     pub(super) must_rewind: bool,
     /// The messages that are gone, and that nobody has been told about.
     pub(super) lost: u64,
+    /// True if some of them may have been events in records that a restore has lost.
+    pub(super) may_be_handled: bool,
     /// So many of the messages from `end` up to `unnoted_end` may be events that a host recorded after its last note.
     pub(super) unnoted: u64,
     pub(super) unnoted_end: u64,
 }
 
 impl SourcePosition {
+    /// Counts messages that are gone, before `end` passes them.
+    pub(super) const fn lose(&mut self, count: u64) {
+        self.lost += count;
+        self.may_be_handled |= count > 0 && self.end < self.reread_end;
+    }
+
     /// The name of the stream.
     #[must_use]
     pub fn stream(&self) -> &str {
@@ -68,12 +76,22 @@ pub struct StreamLook {
     pub(super) is_drained: bool,
 }
 
-/// Messages that have left a stream without becoming events.
+/// Why messages have not become events.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LossCause {
+    /// They have left the stream.
+    Gone,
+    /// The same, but they may have been events in records that a restore has lost.
+    Restore,
+}
+
+/// Messages of a stream that will not become events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostMessages {
     /// Equal if the same loss is found again.
     pub id: String,
     pub stream: String,
+    pub cause: LossCause,
     pub count: u64,
     /// So many of them may have become events after all.
     pub doubtful: u64,
@@ -112,7 +130,7 @@ impl SourceProgress {
     pub fn deliver(&mut self, sequence: u64, time_ns: u64, delivery: u64) -> bool {
         let position = &mut self.position;
         if self.is_exact {
-            position.lost += sequence.saturating_sub(position.end);
+            position.lose(sequence.saturating_sub(position.end));
         }
         position.end = position.end.max(sequence + 1);
         position.delivery = position.delivery.max(delivery);
@@ -153,17 +171,17 @@ impl SourceProgress {
         let still_open = self.open.split_off(&passed);
         let vanished = std::mem::replace(&mut self.open, still_open).len() as u64;
         let position = &mut self.position;
-        position.lost += vanished;
+        position.lose(vanished);
         if now.is_drained {
             if self.is_exact {
-                position.lost += passed.saturating_sub(position.end);
+                position.lose(passed.saturating_sub(position.end));
             }
             position.end = position.end.max(passed);
             if self.newest.map_or(position.next, |(last, _)| last + 1) < passed {
                 self.newest = Some((before.last, before.last_ns + 1));
             }
         } else if vanished > 0 {
-            position.lost += passed.saturating_sub(position.end);
+            position.lose(passed.saturating_sub(position.end));
             position.end = position.end.max(passed);
         }
         is_urgent
@@ -179,6 +197,10 @@ impl SourceProgress {
                 position.created_ns, position.end, position.lost
             ),
             stream: position.stream.clone(),
+            cause: match position.may_be_handled {
+                true => LossCause::Restore,
+                false => LossCause::Gone,
+            },
             count: position.lost,
             doubtful: position.lost.min(position.unnoted),
             is_exact: self.is_exact,
@@ -188,6 +210,7 @@ impl SourceProgress {
     /// Notes that a loss is in the ledger.
     pub const fn report(&mut self, loss: &LostMessages) {
         self.position.lost = self.position.lost.saturating_sub(loss.count);
+        self.position.may_be_handled &= self.position.lost > 0;
         self.position.unnoted = self.position.unnoted.saturating_sub(loss.doubtful);
     }
 
@@ -231,6 +254,18 @@ mod tests {
         );
         progress.settle(2);
         assert_eq!((progress.position().next, progress.loss()), (4, None));
+    }
+
+    #[test]
+    fn only_a_loss_from_before_a_restore_may_have_been_handled() {
+        let mut progress = progress(true);
+        progress.position.reread_end = 3;
+        for (sequence, cause) in [(3, LossCause::Restore), (6, LossCause::Gone)] {
+            progress.deliver(sequence, 10 * sequence, sequence);
+            let loss = progress.loss().unwrap();
+            assert_eq!((loss.count, loss.cause), (2, cause));
+            progress.report(&loss);
+        }
     }
 
     #[test]

@@ -254,13 +254,15 @@ impl StreamSurvey {
             .min(state.first_sequence.saturating_sub(position.next));
         let gone = vanished + state.first_sequence.saturating_sub(position.end);
         // Other programs take their own subjects out of a stream that keeps only unconfirmed messages.
-        position.lost += match self.retention() {
+        let lost = match self.retention() {
             _ if self.is_exact() => gone,
             RetentionPolicy::Limits => gone,
             RetentionPolicy::Interest if is_restored || consumer.is_none() => gone,
             RetentionPolicy::WorkQueue if is_restored => unknown,
             _ => 0,
         };
+        position.lose(lost);
+        position.may_be_handled |= is_restored && position.lost > 0;
         position.waiting -= vanished;
         position.end = position.end.max(state.first_sequence);
         if position.subject != self.subject {
