@@ -262,3 +262,29 @@ fn a_source_goes_on_when_one_beside_it_is_removed() {
     let _up = desk.up();
     listed(&desk, "flows", 1);
 }
+
+#[test]
+fn a_filtered_source_reports_once_what_was_deleted_unread_from_the_middle() {
+    let server = NatsServer::start("");
+    create(
+        &server,
+        &json!({ "name": "JOBS", "subjects": ["a.do", "other"], "max_msgs_per_subject": 1 }),
+    );
+    server.client().request("other", &json!([]));
+    let desk = desk(&server, &format!("{SECTION}subject = 'a.do'"));
+    desk.up().terminate();
+    // The second round only replaces a message that was read.
+    for (stored, flows) in [(3, 2), (1, 3)] {
+        store(&server, stored);
+        let up = desk.up();
+        assert_flows(&server, &desk, flows);
+        let letters = listed(&desk, "dead", 1);
+        assert_eq!(letters.len(), 1);
+        assert!(
+            letters[0]
+                .to_string()
+                .contains("up to 2 messages have left")
+        );
+        up.terminate();
+    }
+}

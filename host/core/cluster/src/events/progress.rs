@@ -34,6 +34,9 @@ pub struct SourcePosition {
     pub(super) lost: u64,
     /// True if some of them may have been events in records that a restore has lost.
     pub(super) may_be_handled: bool,
+    /// At most so many gaps from `end` up to `gaps_end` were already counted as lost.
+    pub(super) gaps: u64,
+    pub(super) gaps_end: u64,
     /// So many of the messages from `end` up to `unnoted_end` may be events that a host recorded after its last note.
     pub(super) unnoted: u64,
     pub(super) unnoted_end: u64,

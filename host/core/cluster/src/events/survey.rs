@@ -5,10 +5,15 @@ use super::progress::{SourcePosition, SourceProgress, StreamLook};
 use crate::connect::failed;
 use crate::server::ServerError;
 use async_nats::datetime::{DateTime, from_nanos};
+use async_nats::jetstream::Context;
 use async_nats::jetstream::consumer::{DeliverPolicy, Info as ConsumerInfo};
 use async_nats::jetstream::context::ConsumerInfoErrorKind;
 use async_nats::jetstream::stream::{Info, RetentionPolicy, Stream};
 use manes_policy::topic::Pattern;
+use serde_json::json;
+
+/// The number of deleted messages that a host lets the server list, in about 2 MiB.
+const GAPS_MAX: u64 = 250_000;
 
 /// Where a ledger begins that has never read a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +64,48 @@ impl StreamSurvey {
             consumer,
             info,
         }))
+    }
+
+    /// True if messages are missing in the middle of the stream, and no delivery will reveal that.
+    fn has_hidden_gaps(&self) -> bool {
+        self.keeps_messages() && !self.is_exact() && self.gaps() > 0
+    }
+
+    fn gaps(&self) -> u64 {
+        self.info.state.deleted_count.unwrap_or_default()
+    }
+
+    /// Asks for the sequence numbers of those messages, unless they are too many.
+    pub(super) async fn list_gaps(&mut self, context: &Context) -> Result<(), async_nats::Error> {
+        if self.has_hidden_gaps() && self.gaps() <= GAPS_MAX {
+            let subject = format!("STREAM.INFO.{}", self.info.config.name);
+            let request = json!({ "deleted_details": true });
+            self.info = context.request(subject, &request).await?;
+        }
+        Ok(())
+    }
+
+    /// The number of deleted messages from `first` on. Without their list, it is an upper bound.
+    fn gaps_from(&self, first: u64) -> u64 {
+        let state = &self.info.state;
+        let pending = self
+            .consumer
+            .as_ref()
+            .map_or(0, |consumer| consumer.num_pending);
+        match &state.deleted {
+            Some(deleted) => deleted.iter().filter(|one| **one >= first).count() as u64,
+            None => self
+                .gaps()
+                .min((state.last_sequence + 1).saturating_sub(first + pending)),
+        }
+    }
+
+    /// Counts each message once that was deleted from the middle of the stream before the position has reached it.
+    fn count_gaps(&self, position: &mut SourcePosition) {
+        let gaps = self.gaps_from(position.end);
+        let earlier = gaps.saturating_sub(self.gaps_from(position.gaps_end.max(position.end)));
+        position.lose(gaps - earlier.min(position.gaps));
+        (position.gaps, position.gaps_end) = (gaps, self.info.state.last_sequence + 1);
     }
 
     pub(super) const fn retention(&self) -> RetentionPolicy {
@@ -265,6 +312,9 @@ impl StreamSurvey {
         position.may_be_handled |= is_restored && position.lost > 0;
         position.waiting -= vanished;
         position.end = position.end.max(state.first_sequence);
+        if self.has_hidden_gaps() {
+            self.count_gaps(&mut position);
+        }
         if position.subject != self.subject {
             position.end = end;
         }
@@ -294,7 +344,7 @@ impl StreamSurvey {
             position.next = position.next.min(position.end);
             position.reread_end = position.reread_end.min(position.end);
         }
-        (position.waiting, position.unnoted) = (0, 0);
+        (position.waiting, position.unnoted, position.gaps) = (0, 0, 0);
         is_fresh
     }
 

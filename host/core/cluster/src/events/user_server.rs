@@ -175,7 +175,11 @@ impl UserServer {
         let stream = self.stream(reading.stream, reading.subject).await?;
         let subject = reading.subject.unwrap_or_default();
         let found = StreamSurvey::of(stream, reading.consumer, subject).await;
-        found.map_err(|error| self.explain(&about(reading.consumer, reading.stream), &*error))
+        let what = about(reading.consumer, reading.stream);
+        let mut survey = found.map_err(|error| self.explain(&what, &*error))?;
+        let listed = Box::pin(survey.list_gaps(&self.connected.context)).await;
+        listed.map_err(|error| self.explain(&what, &*error))?;
+        Ok(survey)
     }
 
     /// Refuses the first reading of a stream if its `start` is missing or impossible.
