@@ -78,8 +78,10 @@ class Facts:
     #: The subjects that the source still has, and the number of times that it was deleted.
     left: set[str] = field(default_factory=set)
     source_life: int = 0
-    #: True if a host has warned that a deleted source may have had unread messages.
-    has_warned: bool = False
+    #: The time at which it was last deleted.
+    deleted_at: float = 0
+    #: True if the log of a host says since then that it may have had unread messages.
+    has_logged: bool = False
     events: list[Event] = field(default_factory=list)
     #: The flows that `manes dead` lists.
     dead: set[str] = field(default_factory=set)
@@ -98,6 +100,14 @@ class Facts:
 
     def letters(self) -> list[Event]:
         return [event for event in self.events if event.topic.startswith(LETTER) and event.flow in self.dead]
+
+    def has_warned(self) -> bool:
+        """True if a letter says that the deleted source may have had unread messages."""
+        losses = (letter for letter in self.letters() if letter.topic == LOSS and letter.time >= self.deleted_at)
+        if any(json.loads(letter.data)["messages"] is None for letter in losses):
+            return True
+        # A restored shared ledger cannot tell such a source from that of a new server.
+        return self.has_logged and self.project.is_shared and any(each.kind == "forgetting" for each in self.breaks)
 
 
 def clock(time: float) -> str:
@@ -135,9 +145,10 @@ def of_source(facts: Facts) -> Iterator[Fault]:
         yield Fault("skipped message", f"the source still has {skipped}, which are no events", may_pass=True)
     gone = [message for message in missing if message.subject not in facts.left]
     losses = [json.loads(letter.data) for letter in letters if letter.topic == LOSS]
-    reported = sum(loss["messages"] for loss in losses)
+    reported = sum(loss["messages"] or 0 for loss in losses)
     # Nobody can count the messages of a stream that no longer exists, so a warning has to do for them.
-    owed = [message.name for message in gone if message.life == facts.source_life or not facts.has_warned]
+    has_warned = facts.has_warned()
+    owed = [message.name for message in gone if message.life == facts.source_life or not has_warned]
     if reported < len(owed):
         yield Fault("silent loss", f"{owed} are gone, and {reported} losses are reported", may_pass=True)
     # Nor can anybody tell the subjects of messages that are gone.

@@ -223,7 +223,7 @@ class World:
 
     async def recreate_source(self) -> None:
         settings = (await self.nats.demand(f"STREAM.INFO.{self.source}"))["config"]
-        self.logged_before = self.host.log.stat().st_size
+        self.logged_before, self.facts.deleted_at = self.host.log.stat().st_size, time.time()
         await self.nats.demand(f"STREAM.DELETE.{self.source}")
         self.facts.source_life += 1
         await self.nats.demand(f"STREAM.CREATE.{self.source}", **settings)
@@ -279,7 +279,7 @@ class World:
         facts.asking = [question["topic"].removeprefix("order.") for question in self.questions]
         await self.read_sink()
         logged = self.host.log.read_text(encoding="latin-1")
-        facts.has_warned = re.search(rf"\b{self.source}\b.*\blost\b", logged[self.logged_before :]) is not None
+        facts.has_logged = re.search(rf"\b{self.source}\b.*\blost\b", logged[self.logged_before :]) is not None
         # On an overloaded machine, a confirmation can also be lost by coming too late.
         for text in re.findall(r"(?m)^(\d\S+Z) .*cannot publish.*timed out", logged):
             moment = datetime.fromisoformat(text).timestamp()

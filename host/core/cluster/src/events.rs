@@ -406,7 +406,10 @@ impl NatsServer {
     pub(crate) async fn survey_incoming(&self) -> Result<Box<StreamSurvey>, ServerError> {
         let stream = open_queue(self, self.name()).await?;
         let found = StreamSurvey::of(stream, CONSUMER, "").await;
-        found.map_err(|error| ServerError::new(describe(&*error)))
+        let mut found = found.map_err(|error| ServerError::new(describe(&*error)))?;
+        let home = self.context().get_stream(stream_of(self.name())).await;
+        found.home_ns = survey::nanos(home.map_err(failed)?.cached_info().created);
+        Ok(found)
     }
 
     /// The number of messages that wait to become events, and what endangers them.

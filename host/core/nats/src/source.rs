@@ -305,10 +305,20 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Keeps a dead letter with the number of lost messages. Returns false if there are none.
+    /// Keeps a dead letter for each kind of loss. Returns false if there is none.
     async fn report(&self) -> Result<bool, ServerError> {
-        let loss = self.progress.lock().loss();
-        let Some(loss) = loss else { return Ok(false) };
+        let mut has_reported = false;
+        loop {
+            let loss = self.progress.lock().loss();
+            let Some(loss) = loss else {
+                return Ok(has_reported);
+            };
+            self.keep_letter(loss).await?;
+            has_reported = true;
+        }
+    }
+
+    async fn keep_letter(&self, loss: LostMessages) -> Result<(), ServerError> {
         let LostMessages {
             id,
             stream,
@@ -331,7 +341,11 @@ impl<'a> Source<'a> {
             LossCause::Restore => format!(
                 "{gone}; they may have been handled after the backup that was restored, so check their effects before anybody sends them again"
             ),
+            LossCause::Recreation => format!(
+                "an unknown number of unread messages may be lost, because the stream {stream} was deleted and created again; compare what their senders have sent with the flows"
+            ),
         };
+        let count = (*cause != LossCause::Recreation).then_some(*count);
         let data = json!({ "stream": stream, "messages": count, "may_be_events": doubtful });
         let letter = Submission {
             submitter: self.submitter.clone(),
@@ -343,6 +357,6 @@ impl<'a> Source<'a> {
         kept.map_err(ServerError::new)?;
         tracing::error!("{why}; `manes dead` lists this loss");
         self.progress.lock().report(&loss);
-        Ok(true)
+        Ok(())
     }
 }

@@ -72,7 +72,10 @@ fn a_new_source_names_its_start_and_outlives_its_consumer_and_its_stream() {
     create(&server, &jobs());
     store(&server, 2);
     let _up = desk.up();
-    assert_flows(&server, &desk, 5);
+    // One of the flows is the letter.
+    assert_flows(&server, &desk, 6);
+    let letters = json!(listed(&desk, "dead", 1)).to_string();
+    assert!(letters.contains("an unknown number"), "{letters}");
 }
 
 #[test]

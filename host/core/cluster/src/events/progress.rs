@@ -15,6 +15,10 @@ pub struct SourcePosition {
     pub(super) stream: String,
     pub(super) subject: String,
     pub(super) created_ns: u64,
+    /// For `manes.NAME.in`, the time at which the stream with the ledger's records was created.
+    pub(super) home_ns: u64,
+    /// True if the stream was created again, and nobody has been told.
+    pub(super) is_recreated: bool,
     /// All earlier messages are accounted for.
     pub(super) next: u64,
     /// No message from `next` on is older. Unlike a sequence number, this also holds if the stream goes back or is created again.
@@ -86,6 +90,8 @@ pub enum LossCause {
     Gone,
     /// The same, but they may have been events in records that a restore has lost.
     Restore,
+    /// The stream was deleted and created again, so their number is unknown.
+    Recreation,
 }
 
 /// Messages of a stream that will not become events.
@@ -194,6 +200,16 @@ impl SourceProgress {
     #[must_use]
     pub fn loss(&self) -> Option<LostMessages> {
         let position = &self.position;
+        if position.is_recreated {
+            return Some(LostMessages {
+                id: format!("lost-{}", position.created_ns),
+                stream: position.stream.clone(),
+                cause: LossCause::Recreation,
+                count: 0,
+                doubtful: 0,
+                is_exact: false,
+            });
+        }
         (position.lost > 0).then(|| LostMessages {
             id: format!(
                 "lost-{}-{}-{}",
@@ -212,6 +228,10 @@ impl SourceProgress {
 
     /// Notes that a loss is in the ledger.
     pub const fn report(&mut self, loss: &LostMessages) {
+        if matches!(loss.cause, LossCause::Recreation) {
+            self.position.is_recreated = false;
+            return;
+        }
         self.position.lost = self.position.lost.saturating_sub(loss.count);
         self.position.may_be_handled &= self.position.lost > 0;
         self.position.unnoted = self.position.unnoted.saturating_sub(loss.doubtful);

@@ -36,6 +36,8 @@ pub struct StreamSurvey {
     pub(super) name: String,
     pub(super) subject: String,
     pub(super) consumer: Option<ConsumerInfo>,
+    /// See [`SourcePosition`]. It is 0 for a stream of the user.
+    pub(super) home_ns: u64,
     info: Info,
 }
 
@@ -62,6 +64,7 @@ impl StreamSurvey {
             name: name.to_owned(),
             subject: subject.to_owned(),
             consumer,
+            home_ns: 0,
             info,
         }))
     }
@@ -197,6 +200,7 @@ impl StreamSurvey {
         position.stream.clone_from(&self.info.config.name);
         position.subject.clone_from(&self.subject);
         position.created_ns = nanos(self.info.created);
+        position.home_ns = self.home_ns;
         position.restored_at = restore.record;
         let kept = self.consumer.as_ref().filter(|_| !position.must_rewind);
         let delivered = kept.map_or(0, |consumer| consumer.delivered.consumer_sequence);
@@ -329,6 +333,9 @@ impl StreamSurvey {
             "the stream {} was created again or has gone back, so the messages that were still unread in it may be lost; the host continues with the first message that it does not know",
             config.name
         );
+        // A ledger that was moved or restored to another server finds a new stream there.
+        position.is_recreated |=
+            created_ns != position.created_ns && self.home_ns == position.home_ns;
         let is_fresh = config.mirror.is_none()
             && created_ns
                 > position
