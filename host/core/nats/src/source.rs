@@ -341,6 +341,9 @@ impl<'a> Source<'a> {
             LossCause::Restore => format!(
                 "{gone}; they may have been handled after the backup that was restored, so check their effects before anybody sends them again"
             ),
+            LossCause::Subject => format!(
+                "up to {count} messages in the stream {stream} stay unread, because the section's `subject` has changed before they became events; let their senders repeat those that the new subject leaves out"
+            ),
             LossCause::Recreation => format!(
                 "an unknown number of unread messages may be lost, because the stream {stream} was deleted and created again; compare what their senders have sent with the flows"
             ),

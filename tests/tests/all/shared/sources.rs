@@ -291,3 +291,25 @@ fn a_filtered_source_reports_once_what_was_deleted_unread_from_the_middle() {
         up.terminate();
     }
 }
+
+#[test]
+fn a_source_reports_the_backlog_that_its_new_subject_leaves_out() {
+    let server = NatsServer::start("");
+    create(
+        &server,
+        &json!({ "name": "JOBS", "subjects": ["a.do", "other"] }),
+    );
+    let desk = desk(
+        &server,
+        &format!("{SECTION}topic = 'a.do'\nsubject = 'a.do'"),
+    );
+    desk.up().terminate();
+    store(&server, 2);
+    edit(&desk, "subject = 'a.do'", "subject = 'other'");
+    let _up = desk.up();
+    let letters = json!(listed(&desk, "dead", 1)).to_string();
+    assert!(
+        letters.contains("up to 2 messages in the stream JOBS stay unread"),
+        "{letters}"
+    );
+}

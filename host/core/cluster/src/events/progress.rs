@@ -4,6 +4,7 @@
 //! confirmed. So a message behind it that the stream no longer has is lost, and one that is confirmed was handled in lost records.
 
 use super::user_server::StreamReading;
+use manes_format::ids::{hash, hex};
 use manes_policy::topic::Pattern;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -38,6 +39,8 @@ pub struct SourcePosition {
     pub(super) lost: u64,
     /// True if some of them may have been events in records that a restore has lost.
     pub(super) may_be_handled: bool,
+    /// The unread messages that a new subject may leave out, and that nobody has been told about.
+    pub(super) skipped: u64,
     /// At most so many gaps from `end` up to `gaps_end` were already counted as lost.
     pub(super) gaps: u64,
     pub(super) gaps_end: u64,
@@ -92,6 +95,8 @@ pub enum LossCause {
     Restore,
     /// The stream was deleted and created again, so their number is unknown.
     Recreation,
+    /// They were unread when the section got another subject.
+    Subject,
 }
 
 /// Messages of a stream that will not become events.
@@ -210,6 +215,24 @@ impl SourceProgress {
                 is_exact: false,
             });
         }
+        if position.skipped > 0 {
+            let SourcePosition {
+                created_ns,
+                end,
+                subject,
+                skipped,
+                ..
+            } = position;
+            let subject = hex(&hash("subject", &[subject.as_bytes()]));
+            return Some(LostMessages {
+                id: format!("skipped-{created_ns}-{end}-{skipped}-{subject:.8}"),
+                stream: position.stream.clone(),
+                cause: LossCause::Subject,
+                count: *skipped,
+                doubtful: 0,
+                is_exact: false,
+            });
+        }
         (position.lost > 0).then(|| LostMessages {
             id: format!(
                 "lost-{}-{}-{}",
@@ -228,13 +251,16 @@ impl SourceProgress {
 
     /// Notes that a loss is in the ledger.
     pub const fn report(&mut self, loss: &LostMessages) {
-        if matches!(loss.cause, LossCause::Recreation) {
-            self.position.is_recreated = false;
-            return;
+        let position = &mut self.position;
+        match loss.cause {
+            LossCause::Recreation => position.is_recreated = false,
+            LossCause::Subject => position.skipped = 0,
+            LossCause::Gone | LossCause::Restore => {
+                position.lost = position.lost.saturating_sub(loss.count);
+                position.may_be_handled &= position.lost > 0;
+                position.unnoted = position.unnoted.saturating_sub(loss.doubtful);
+            }
         }
-        self.position.lost = self.position.lost.saturating_sub(loss.count);
-        self.position.may_be_handled &= self.position.lost > 0;
-        self.position.unnoted = self.position.unnoted.saturating_sub(loss.doubtful);
     }
 
     #[must_use]

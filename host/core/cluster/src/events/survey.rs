@@ -1,7 +1,7 @@
 //! Compares the position of a ledger with the stream and the consumer that it finds, and decides where to continue.
 
 use super::limit;
-use super::progress::{SourcePosition, SourceProgress, StreamLook};
+use super::progress::{SourcePosition, SourceProgress, StreamLook, filter};
 use crate::connect::failed;
 use crate::server::ServerError;
 use async_nats::datetime::{DateTime, from_nanos};
@@ -320,9 +320,28 @@ impl StreamSurvey {
             self.count_gaps(&mut position);
         }
         if position.subject != self.subject {
+            position.skipped += self.left_out(&position);
             position.end = end;
         }
         position
+    }
+
+    /// The number of unread messages of the position's subject, unless the present subject covers that one.
+    fn left_out(&self, position: &SourcePosition) -> u64 {
+        let both = filter(&self.subject).zip(filter(&position.subject));
+        let is_covered = both.is_some_and(|(new, old)| new.covers(&old));
+        match &self.consumer {
+            Some(consumer) if !is_covered && consumer.config.filter_subject == position.subject => {
+                // The other unconfirmed messages are events.
+                let unseen = consumer
+                    .delivered
+                    .consumer_sequence
+                    .saturating_sub(position.delivery);
+                consumer.num_pending
+                    + (unseen + position.waiting).min(consumer.num_ack_pending as u64)
+            }
+            _ => 0,
+        }
     }
 
     /// Gives up the sequence numbers of a stream that was created again or went back. Returns true if all of its messages are new.
