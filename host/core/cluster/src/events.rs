@@ -11,6 +11,7 @@ mod progress;
 mod publisher;
 mod pull;
 mod reader;
+mod subjects;
 mod survey;
 mod user_server;
 

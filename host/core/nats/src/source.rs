@@ -38,6 +38,8 @@ pub(super) struct Source<'a> {
     first_new: u64,
     /// The time of the ledger's last restore, or 0.
     restored_ns: u64,
+    /// Why the stream got no more messages for this source at the last look.
+    mismatch: Mutex<Option<ServerError>>,
     looking: Duty,
     noting: Duty,
 }
@@ -204,6 +206,7 @@ impl<'a> Source<'a> {
             progress: Mutex::new(survey.follow(position.clone())),
             first_new: survey.first_new(&position),
             restored_ns: restore.time_ns,
+            mismatch: Mutex::new(None),
             looking: Duty::default(),
             noting: Duty::default(),
             survey,
@@ -259,7 +262,9 @@ impl<'a> Source<'a> {
     /// Asks the server what the stream contains.
     pub(super) async fn look(&self) -> Option<StreamLook> {
         let look = Box::pin(self.survey.look());
-        self.looking.attempt(look).await.ok()
+        let (look, mismatch) = self.looking.attempt(look).await.ok()?;
+        *self.mismatch.lock() = mismatch;
+        Some(look)
     }
 
     /// Reports the messages that are gone. Unless `is_due`, a position that has only passed other subjects is not written.
@@ -281,7 +286,7 @@ impl<'a> Source<'a> {
         self.noting.attempt(Box::pin(work)).await
     }
 
-    /// Tells `report` while the notes or the looks keep failing, and once when they work again.
+    /// Tells `report` while the notes or the looks keep failing or the stream lacks the subject, and once when that ends.
     pub(super) async fn watch(&self, report: impl Fn(Option<String>)) -> Infallible {
         let stream = self.noted.lock().stream().to_owned();
         let mut has_reported = false;
@@ -294,7 +299,12 @@ impl<'a> Source<'a> {
                 .looking
                 .check()
                 .map(|why| format!("cannot look for lost messages in the stream {stream}: {why}"));
-            let problem = noting.or(looking);
+            let mismatch = self
+                .mismatch
+                .lock()
+                .as_ref()
+                .map(|why| format!("{why}; change the section's `subject` or the stream"));
+            let problem = noting.or(looking).or(mismatch);
             let had_reported = std::mem::replace(&mut has_reported, problem.is_some());
             if !had_reported && let Some(why) = &problem {
                 tracing::warn!("{why}; the host retries");

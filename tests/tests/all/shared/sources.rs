@@ -313,3 +313,17 @@ fn a_source_reports_the_backlog_that_its_new_subject_leaves_out() {
         "{letters}"
     );
 }
+
+#[test]
+fn a_source_says_that_a_transform_has_taken_its_subject_away() {
+    let server = NatsServer::start("");
+    let mut settings = json!({ "name": "JOBS", "subjects": ["a.>"] });
+    create(&server, &settings);
+    let desk = desk(&server, &format!("{SECTION}subject = 'a.do'"));
+    let up = desk.up();
+    settings["subject_transform"] = json!({ "src": "a.>", "dest": "v2.>" });
+    server
+        .client()
+        .insist("$JS.API.STREAM.UPDATE.JOBS", &settings);
+    await_error(&up, "does not store a.do, but only v2.>");
+}

@@ -2,6 +2,7 @@
 
 use super::limit;
 use super::progress::{SourcePosition, SourceProgress, StreamLook, filter};
+use super::subjects::check_stored;
 use crate::connect::failed;
 use crate::server::ServerError;
 use async_nats::datetime::{DateTime, from_nanos};
@@ -403,19 +404,21 @@ impl StreamSurvey {
         Ok(())
     }
 
-    /// What the stream contains now.
+    /// What the stream contains now, and why its settings let it get no more messages for this reader.
     ///
     /// # Errors
     /// The server does not tell, or the consumer is gone, as it is if the stream was created again.
-    pub async fn look(&self) -> Result<StreamLook, ServerError> {
-        let state = self.stream.get_info().await.map_err(failed)?.state;
+    pub async fn look(&self) -> Result<(StreamLook, Option<ServerError>), ServerError> {
+        let info = self.stream.get_info().await.map_err(failed)?;
+        let (state, mismatch) = (info.state, check_stored(&info.config, &self.subject).err());
         let consumer = self.stream.consumer_info(&self.name).await;
         let consumer = consumer.map_err(failed)?;
-        Ok(StreamLook {
+        let look = StreamLook {
             first: state.first_sequence,
             last: state.last_sequence,
             last_ns: nanos(state.last_timestamp),
             is_drained: consumer.num_pending == 0 && consumer.num_ack_pending == 0,
-        })
+        };
+        Ok((look, mismatch))
     }
 }

@@ -3,6 +3,7 @@
 use super::held::Held;
 use super::progress::SourcePosition;
 use super::pull::Deliveries;
+use super::subjects::check_stored;
 use super::survey::{StreamStart, StreamSurvey};
 use super::{IncomingEvents, Source};
 use crate::address::{Credentials, SharedAddress};
@@ -87,20 +88,17 @@ impl UserServer {
         let found = self.connected.context.get_stream(name).await;
         let stream = found.map_err(|error| self.explain(&format!("the stream {name}"), &error))?;
         let config = &stream.cached_info().config;
-        // Otherwise the subjects in the stream are not those in its settings.
-        let is_plain = config.sources.as_ref().is_none_or(Vec::is_empty)
-            && config.mirror.is_none()
-            && config.subject_transform.is_none();
-        let wanted = subject.and_then(|subject| subject.parse::<Pattern>().ok());
-        if let Some(wanted) = wanted.filter(|_| is_plain) {
-            let mut own = config.subjects.iter().map(|own| own.parse::<Pattern>());
-            if !own.any(|own| own.map_or(true, |own| own.overlaps(&wanted))) {
-                return Err(ServerError::new(format!(
-                    "the stream {name} does not store {wanted}, but only {}",
-                    config.subjects.join(", ")
-                )));
-            }
+        // A transform changes a subject only after the stream has accepted the message.
+        if config.subject_transform.is_none() {
+            check_stored(config, subject.unwrap_or_default())?;
         }
+        Ok(stream)
+    }
+
+    /// A stream that can get messages on `subject`, by which a reader filters it.
+    async fn source(&self, name: &str, subject: Option<&str>) -> Result<Stream, ServerError> {
+        let stream = self.stream(name, None).await?;
+        check_stored(&stream.cached_info().config, subject.unwrap_or_default())?;
         Ok(stream)
     }
 
@@ -113,7 +111,7 @@ impl UserServer {
         name: &str,
         subject: Option<&str>,
     ) -> Result<(Vec<String>, bool), ServerError> {
-        let stream = self.stream(name, subject).await?;
+        let stream = self.source(name, subject).await?;
         let config = &stream.cached_info().config;
         let is_queue = config.retention == RetentionPolicy::WorkQueue;
         Ok((config.subjects.clone(), is_queue))
@@ -172,7 +170,7 @@ impl UserServer {
         &self,
         reading: StreamReading<'_>,
     ) -> Result<Box<StreamSurvey>, ServerError> {
-        let stream = self.stream(reading.stream, reading.subject).await?;
+        let stream = self.source(reading.stream, reading.subject).await?;
         let subject = reading.subject.unwrap_or_default();
         let found = StreamSurvey::of(stream, reading.consumer, subject).await;
         let what = about(reading.consumer, reading.stream);
@@ -230,7 +228,7 @@ impl UserServer {
         has_position: bool,
     ) -> Result<(), ServerError> {
         let name = reading.stream;
-        let stream = self.stream(name, reading.subject).await?;
+        let stream = self.source(name, reading.subject).await?;
         let config = &stream.cached_info().config;
         let limits = config.consumer_limits.as_ref();
         if config.retention == RetentionPolicy::Interest
