@@ -125,10 +125,11 @@ fn the_next_host_also_drops_the_requests_at_the_end_of_a_long_queue() {
     until_server_has(&desk, 0, 1);
     manes(&desk, "resume web").ok();
     until_server_has(&desk, 0, 0);
-    until("the one attempt", || {
-        let starts = manes(&desk, "log --kind start --json").ok().json_lines();
-        (starts.len() == 1).then_some(())
+    let ends = until("the ends of all requests", || {
+        let ends = manes(&desk, "log --kind end --json").ok().json_lines();
+        (ends.len() == 1031).then_some(ends)
     });
+    assert_eq!(ends.iter().filter(|end| end["fuel"] != 0).count(), 1);
 }
 
 #[test]
