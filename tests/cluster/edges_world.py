@@ -281,7 +281,7 @@ class World:
         logged = self.host.log.read_text(encoding="latin-1")
         facts.has_logged = re.search(rf"\b{self.source}\b.*\blost\b", logged[self.logged_before :]) is not None
         # On an overloaded machine, a confirmation can also be lost by coming too late.
-        for text in re.findall(r"(?m)^(\d\S+Z) .*cannot publish.*timed out", logged):
+        for text in re.findall(r"(?m)^(\d\S+Z) .*cannot publish.*(?:timed out|does not answer)", logged):
             moment = datetime.fromisoformat(text).timestamp()
             facts.breaks.add(Break("crash", moment, moment))
 

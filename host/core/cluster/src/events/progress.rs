@@ -8,6 +8,7 @@ use manes_format::ids::{hash, hex};
 use manes_policy::topic::Pattern;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// What the ledger keeps about a stream that it reads. Times are those of the server.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,8 +83,17 @@ pub struct StreamLook {
     pub(super) first: u64,
     pub(super) last: u64,
     pub(super) last_ns: u64,
-    /// True if the consumer then had nothing to deliver, and waited for no confirmation.
-    pub(super) is_drained: bool,
+    /// What the consumer had shortly before: its last delivered sequence number, and the numbers of later and of unconfirmed messages.
+    pub(super) delivered: u64,
+    pub(super) pending: u64,
+    pub(super) unconfirmed: u64,
+}
+
+/// Messages that a consumer still has to deliver, and whose absence no gap in the sequence numbers would reveal.
+#[derive(Debug)]
+struct Announced {
+    sequences: Range<u64>,
+    missing: u64,
 }
 
 /// Why messages have not become events.
@@ -126,10 +136,16 @@ pub struct SourceProgress {
     /// The highest sequence number of this connection, with its time.
     newest: Option<(u64, u64)>,
     looked: Option<StreamLook>,
+    announced: Option<Announced>,
 }
 
 impl SourceProgress {
-    pub(super) const fn new(position: SourcePosition, is_exact: bool) -> Self {
+    pub(super) fn new(position: SourcePosition, is_exact: bool) -> Self {
+        // With a filter, the first look announces these messages too.
+        let announced = is_exact.then_some(Announced {
+            sequences: position.next..position.end,
+            missing: position.waiting,
+        });
         Self {
             position,
             is_exact,
@@ -137,6 +153,7 @@ impl SourceProgress {
             first: None,
             newest: None,
             looked: None,
+            announced,
         }
     }
 
@@ -155,6 +172,11 @@ impl SourceProgress {
         let first = *self.first.get_or_insert(sequence);
         if sequence < first || self.newest.is_none_or(|(newest, _)| sequence > newest) {
             self.open.insert(sequence, time_ns);
+            if let Some(announced) = &mut self.announced
+                && announced.sequences.contains(&sequence)
+            {
+                announced.missing = announced.missing.saturating_sub(1);
+            }
         }
         self.newest = self.newest.max(Some((sequence, time_ns)));
         sequence < position.reread_end
@@ -174,11 +196,30 @@ impl SourceProgress {
     /// Learns what no delivery tells: which messages are gone, and which have other subjects. A consumer may lag behind its stream,
     /// so this judges only what the previous look has shown. Returns true if the stream has dropped the messages at `noted`.
     pub fn look(&mut self, now: StreamLook, noted: &SourcePosition) -> bool {
-        let is_urgent = now.first > noted.end;
-        let Some(before) = self.looked.replace(now) else {
-            return is_urgent;
+        if let Some(before) = self.looked.replace(now) {
+            self.pass(before, now.pending == 0 && now.unconfirmed == 0);
+        }
+        if !self.is_exact && self.announced.is_none() {
+            self.announced = self.announced_by(now);
+        }
+        now.first > noted.end
+    }
+
+    /// `None` if no message waits, or if this connection has got some of them since the look.
+    fn announced_by(&self, look: StreamLook) -> Option<Announced> {
+        let (first, missing) = match self.newest {
+            // The unconfirmed messages went to an earlier connection.
+            None => (0, look.pending + look.unconfirmed),
+            Some((newest, _)) if newest <= look.delivered => (look.delivered + 1, look.pending),
+            Some(_) => return None,
         };
-        let passed = match now.is_drained {
+        let sequences = first..look.last + 1;
+        (missing > 0).then_some(Announced { sequences, missing })
+    }
+
+    /// Accounts for the messages of an earlier look that can no longer come.
+    fn pass(&mut self, before: StreamLook, is_drained: bool) {
+        let passed = match is_drained {
             true => before.last + 1,
             false => before.first,
         };
@@ -186,7 +227,15 @@ impl SourceProgress {
         let vanished = std::mem::replace(&mut self.open, still_open).len() as u64;
         let position = &mut self.position;
         position.lose(vanished);
-        if now.is_drained {
+        let is_over =
+            |announced: &mut Announced| announced.missing == 0 || announced.sequences.end <= passed;
+        if let Some(Announced { sequences, missing }) = self.announced.take_if(is_over)
+            && missing > 0
+        {
+            position.lose(missing);
+            position.end = position.end.max(sequences.end);
+        }
+        if is_drained {
             if self.is_exact {
                 position.lose(passed.saturating_sub(position.end));
             }
@@ -197,8 +246,8 @@ impl SourceProgress {
         } else if vanished > 0 {
             position.lose(passed.saturating_sub(position.end));
             position.end = position.end.max(passed);
+            self.announced = None;
         }
-        is_urgent
     }
 
     /// The loss that has to be reported.
@@ -330,12 +379,42 @@ mod tests {
             first: 3,
             last: 2,
             last_ns: 20,
-            is_drained: true,
+            ..StreamLook::default()
         };
         for _ in 0..2 {
             progress.look(look, &SourcePosition::default());
         }
         assert_eq!(progress.loss(), None);
+    }
+
+    #[test]
+    fn a_filter_hides_no_loss_of_announced_messages() {
+        for delivered in [vec![], vec![2, 4], vec![2, 4, 5, 8]] {
+            let mut progress = progress(false);
+            let waiting = StreamLook {
+                first: 1,
+                last: 9,
+                delivered: 2,
+                pending: 3,
+                unconfirmed: 1,
+                ..StreamLook::default()
+            };
+            progress.look(waiting, &SourcePosition::default());
+            for sequence in &delivered {
+                progress.deliver(*sequence, 10 * sequence, *sequence);
+                progress.settle(*sequence);
+            }
+            let purged = StreamLook {
+                first: 10,
+                last: 9,
+                ..StreamLook::default()
+            };
+            for _ in 0..3 {
+                progress.look(purged, &SourcePosition::default());
+            }
+            let lost = progress.loss().map_or(0, |loss| loss.count);
+            assert_eq!(lost, 4 - delivered.len() as u64);
+        }
     }
 
     #[test]
@@ -349,7 +428,7 @@ mod tests {
                 first: 10,
                 last: 9,
                 last_ns: 90,
-                is_drained: true,
+                ..StreamLook::default()
             };
             for _ in 0..3 {
                 progress.look(look, &SourcePosition::default());

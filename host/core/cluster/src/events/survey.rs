@@ -72,7 +72,7 @@ impl StreamSurvey {
 
     /// True if messages are missing in the middle of the stream, and no delivery will reveal that.
     fn has_hidden_gaps(&self) -> bool {
-        self.keeps_messages() && !self.is_exact() && self.gaps() > 0
+        !self.is_exact() && self.gaps() > 0
     }
 
     fn gaps(&self) -> u64 {
@@ -279,10 +279,16 @@ impl StreamSurvey {
         let state = &self.info.state;
         let (consumer, end) = (self.consumer.as_ref(), state.last_sequence + 1);
         let mut is_restored = restore.record > position.restored_at;
-        let is_another = consumer.is_none() && nanos(self.info.created) != position.created_ns;
+        // A consumer shows that the stream is the same, unless a host has created it in the records that a restore has lost.
+        let created_ns = nanos(self.info.created);
+        let is_another = created_ns != position.created_ns
+            && consumer.is_none_or(|consumer| is_restored && nanos(consumer.created) >= created_ns);
+        if is_another {
+            position.delivery = 0;
+        }
         if is_another || end < position.end {
             let is_fresh = self.renumber(&mut position);
-            is_restored &= !is_fresh || nanos(self.info.created) < restore.time_ns;
+            is_restored &= !is_fresh || created_ns < restore.time_ns;
         }
         // Confirmations that the ledger does not know reveal a restore from a snapshot of the disk.
         let floor = consumer.map(|consumer| &consumer.ack_floor);
@@ -306,20 +312,20 @@ impl StreamSurvey {
             .min(state.first_sequence.saturating_sub(position.next));
         let gone = vanished + state.first_sequence.saturating_sub(position.end);
         // Other programs take their own subjects out of a stream that keeps only unconfirmed messages.
-        let lost = match self.retention() {
-            _ if self.is_exact() => gone,
-            RetentionPolicy::Limits => gone,
-            RetentionPolicy::Interest if is_restored || consumer.is_none() => gone,
-            RetentionPolicy::WorkQueue if is_restored => unknown,
-            _ => 0,
+        let may_be_own = match self.retention() {
+            RetentionPolicy::Limits => true,
+            RetentionPolicy::Interest => is_restored || consumer.is_none(),
+            RetentionPolicy::WorkQueue => is_restored,
         };
-        position.lose(lost);
-        position.may_be_handled |= is_restored && position.lost > 0;
+        if may_be_own || self.is_exact() {
+            position.lose(gone);
+        }
         position.waiting -= vanished;
         position.end = position.end.max(state.first_sequence);
-        if self.has_hidden_gaps() {
+        if may_be_own && self.has_hidden_gaps() {
             self.count_gaps(&mut position);
         }
+        position.may_be_handled |= is_restored && position.lost > 0;
         if position.subject != self.subject {
             position.skipped += self.left_out(&position);
             position.end = end;
@@ -409,15 +415,18 @@ impl StreamSurvey {
     /// # Errors
     /// The server does not tell, or the consumer is gone, as it is if the stream was created again.
     pub async fn look(&self) -> Result<(StreamLook, Option<ServerError>), ServerError> {
-        let info = self.stream.get_info().await.map_err(failed)?;
-        let (state, mismatch) = (info.state, check_stored(&info.config, &self.subject).err());
+        // In this order, the consumer announces no message behind the stream's last one.
         let consumer = self.stream.consumer_info(&self.name).await;
         let consumer = consumer.map_err(failed)?;
+        let info = self.stream.get_info().await.map_err(failed)?;
+        let (state, mismatch) = (info.state, check_stored(&info.config, &self.subject).err());
         let look = StreamLook {
             first: state.first_sequence,
             last: state.last_sequence,
             last_ns: nanos(state.last_timestamp),
-            is_drained: consumer.num_pending == 0 && consumer.num_ack_pending == 0,
+            delivered: consumer.delivered.stream_sequence,
+            pending: consumer.num_pending,
+            unconfirmed: consumer.num_ack_pending as u64,
         };
         Ok((look, mismatch))
     }
