@@ -90,10 +90,13 @@ pub struct StreamLook {
 }
 
 /// Messages that a consumer still has to deliver, and whose absence no gap in the sequence numbers would reveal.
-#[derive(Debug)]
-struct Announced {
-    sequences: Range<u64>,
-    missing: u64,
+#[derive(Debug, Default)]
+pub(super) struct Announced {
+    pub(super) sequences: Range<u64>,
+    /// The number of those that have not come.
+    pub(super) missing: u64,
+    /// At most so many of them are a loss, because the others are events or leave a gap.
+    pub(super) lost_max: u64,
 }
 
 /// Why messages have not become events.
@@ -136,16 +139,15 @@ pub struct SourceProgress {
     /// The highest sequence number of this connection, with its time.
     newest: Option<(u64, u64)>,
     looked: Option<StreamLook>,
-    announced: Option<Announced>,
+    announced: Announced,
 }
 
 impl SourceProgress {
-    pub(super) fn new(position: SourcePosition, is_exact: bool) -> Self {
-        // With a filter, the first look announces these messages too.
-        let announced = is_exact.then_some(Announced {
-            sequences: position.next..position.end,
-            missing: position.waiting,
-        });
+    pub(super) const fn new(
+        position: SourcePosition,
+        is_exact: bool,
+        announced: Announced,
+    ) -> Self {
         Self {
             position,
             is_exact,
@@ -172,10 +174,8 @@ impl SourceProgress {
         let first = *self.first.get_or_insert(sequence);
         if sequence < first || self.newest.is_none_or(|(newest, _)| sequence > newest) {
             self.open.insert(sequence, time_ns);
-            if let Some(announced) = &mut self.announced
-                && announced.sequences.contains(&sequence)
-            {
-                announced.missing = announced.missing.saturating_sub(1);
+            if self.announced.sequences.contains(&sequence) {
+                self.announced.missing = self.announced.missing.saturating_sub(1);
             }
         }
         self.newest = self.newest.max(Some((sequence, time_ns)));
@@ -199,22 +199,16 @@ impl SourceProgress {
         if let Some(before) = self.looked.replace(now) {
             self.pass(before, now.pending == 0 && now.unconfirmed == 0);
         }
-        if !self.is_exact && self.announced.is_none() {
-            self.announced = self.announced_by(now);
+        // A message that has come since the look would stay missing.
+        let is_current = self.newest.is_none_or(|(last, _)| last <= now.delivered);
+        if !self.is_exact && self.announced.missing == 0 && is_current {
+            self.announced = Announced {
+                sequences: now.delivered + 1..now.last + 1,
+                missing: now.pending,
+                lost_max: now.pending,
+            };
         }
         now.first > noted.end
-    }
-
-    /// `None` if no message waits, or if this connection has got some of them since the look.
-    fn announced_by(&self, look: StreamLook) -> Option<Announced> {
-        let (first, missing) = match self.newest {
-            // The unconfirmed messages went to an earlier connection.
-            None => (0, look.pending + look.unconfirmed),
-            Some((newest, _)) if newest <= look.delivered => (look.delivered + 1, look.pending),
-            Some(_) => return None,
-        };
-        let sequences = first..look.last + 1;
-        (missing > 0).then_some(Announced { sequences, missing })
     }
 
     /// Accounts for the messages of an earlier look that can no longer come.
@@ -227,13 +221,12 @@ impl SourceProgress {
         let vanished = std::mem::replace(&mut self.open, still_open).len() as u64;
         let position = &mut self.position;
         position.lose(vanished);
-        let is_over =
-            |announced: &mut Announced| announced.missing == 0 || announced.sequences.end <= passed;
-        if let Some(Announced { sequences, missing }) = self.announced.take_if(is_over)
-            && missing > 0
-        {
-            position.lose(missing);
-            position.end = position.end.max(sequences.end);
+        if self.announced.missing > 0 && self.announced.sequences.end <= passed {
+            let announced = std::mem::take(&mut self.announced);
+            position.lose(announced.missing.min(announced.lost_max));
+            if !self.is_exact {
+                position.end = position.end.max(announced.sequences.end);
+            }
         }
         if is_drained {
             if self.is_exact {
@@ -246,7 +239,7 @@ impl SourceProgress {
         } else if vanished > 0 {
             position.lose(passed.saturating_sub(position.end));
             position.end = position.end.max(passed);
-            self.announced = None;
+            self.announced = Announced::default();
         }
     }
 
@@ -334,7 +327,7 @@ mod tests {
             end: 1,
             ..SourcePosition::default()
         };
-        SourceProgress::new(position, is_exact)
+        SourceProgress::new(position, is_exact, Announced::default())
     }
 
     #[test]
@@ -394,9 +387,7 @@ mod tests {
             let waiting = StreamLook {
                 first: 1,
                 last: 9,
-                delivered: 2,
-                pending: 3,
-                unconfirmed: 1,
+                pending: 4,
                 ..StreamLook::default()
             };
             progress.look(waiting, &SourcePosition::default());

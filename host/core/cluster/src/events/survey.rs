@@ -1,7 +1,7 @@
 //! Compares the position of a ledger with the stream and the consumer that it finds, and decides where to continue.
 
 use super::limit;
-use super::progress::{SourcePosition, SourceProgress, StreamLook, filter};
+use super::progress::{Announced, SourcePosition, SourceProgress, StreamLook, filter};
 use super::subjects::check_stored;
 use crate::connect::failed;
 use crate::server::ServerError;
@@ -222,8 +222,31 @@ impl StreamSurvey {
     /// Follows the deliveries of a consumer that is at `position`.
     #[must_use]
     pub fn follow(&self, mut position: SourcePosition) -> SourceProgress {
+        let announced = self.announced(&position);
         position.must_rewind = false;
-        SourceProgress::new(position, self.is_exact())
+        SourceProgress::new(position, self.is_exact(), announced)
+    }
+
+    /// What the consumer has to deliver first. That includes the messages which earlier connections have not confirmed.
+    fn announced(&self, position: &SourcePosition) -> Announced {
+        let is_kept = |consumer: &&ConsumerInfo| {
+            !position.must_rewind && consumer.config.filter_subject == self.subject
+        };
+        let Some(consumer) = self.consumer.as_ref().filter(is_kept) else {
+            return Announced {
+                sequences: position.next..position.end,
+                missing: position.waiting,
+                lost_max: position.waiting,
+            };
+        };
+        let (state, delivered) = (&self.info.state, consumer.delivered.consumer_sequence);
+        let unseen = consumer.num_pending + delivered.saturating_sub(position.delivery);
+        let open = consumer.num_pending + consumer.num_ack_pending as u64;
+        Announced {
+            sequences: 0..state.last_sequence + 1,
+            missing: open.min(state.messages),
+            lost_max: position.waiting + if self.is_exact() { 0 } else { unseen },
+        }
     }
 
     /// The sequence number from which on a missing message is a loss. What was removed before the ledger knew the stream is none.
