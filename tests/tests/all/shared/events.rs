@@ -198,18 +198,19 @@ fn an_event_that_the_stream_refuses_leaves_no_gap() {
         let server = NatsServer::of_version(version, "");
         let (mut exchange, up) = Exchange::start(&server, server.ledger("", "orders"), "");
         let mut settings = exchange.stream("_out")["config"].take();
+        settings["discard"] = json!("new");
         let mut limit = |exchange: &mut Exchange, bytes: i32| {
-            settings["max_msg_size"] = json!(bytes);
+            settings["max_bytes"] = json!(bytes);
             let updated = exchange.api("STREAM.UPDATE.MANES_orders_out", &settings);
             assert_eq!(updated["error"], Value::Null);
         };
         // All events wait at first, so that the large one is in the middle of a batch.
         limit(&mut exchange, 1);
         exchange.send("a.out", 0..10, &[]);
-        exchange.send("a.out", 10..11, &["x".repeat(4000)]);
+        exchange.send("a.out", 10..11, &["x".repeat(40_000)]);
         exchange.send("a.out", 11..20, &[]);
         exchange.await_confirmed(20);
-        limit(&mut exchange, 4000);
+        limit(&mut exchange, 41_000);
         exchange.await_published(10);
         up.kill();
         limit(&mut exchange, -1);
