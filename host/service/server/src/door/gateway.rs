@@ -41,6 +41,7 @@ pub struct Gateway {
     pub(super) destination: watch::Sender<Destination>,
     leaving: watch::Receiver<bool>,
     has_void_version: watch::Sender<bool>,
+    is_subscribing: watch::Sender<bool>,
 }
 
 impl Gateway {
@@ -51,12 +52,20 @@ impl Gateway {
             destination: watch::Sender::new(Destination::Nobody(None)),
             leaving,
             has_void_version: watch::Sender::new(false),
+            is_subscribing: watch::Sender::new(false),
         }
     }
 
     /// While this is set, a standby is not ready, so that a rolling upgrade stops before it replaces the leader.
     pub fn set_void_version(&self, is_void: bool) {
         self.has_void_version.send_replace(is_void);
+    }
+
+    /// While this is set, a process that begins as the leader is not ready, because it would miss a message that is sent at once.
+    /// A standby that takes over stays ready.
+    pub fn set_subscribing(&self, is_subscribing: bool) {
+        let is_new = matches!(*self.destination.borrow(), Destination::Nobody(None));
+        self.is_subscribing.send_replace(is_subscribing && is_new);
     }
 
     /// Lets the host of this process answer. `api` has its routes without any authentication, and `requests` is the
@@ -131,6 +140,9 @@ impl Gateway {
             }
             Destination::Own(own) if own.host.obstacle().is_some() => {
                 Some("this partition has not caught up with partition 0\n")
+            }
+            Destination::Own(_) if *self.is_subscribing.borrow() => {
+                Some("this host is connecting its sections of [nats.in]\n")
             }
             Destination::Leader(_) | Destination::Nobody(_) if *self.has_void_version.borrow() => {
                 Some(

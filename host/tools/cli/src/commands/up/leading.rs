@@ -77,6 +77,8 @@ pub(super) async fn run(
     // The observers must see the first record of this host.
     let (observing, listeners) = observers.start(&host, routes.clone());
     let requests = FrontDoor::capacity(args.door.connections, &host.engine().quotas().descriptors);
+    let has_inputs = !host.manifest().nats.inputs.is_empty();
+    process.gateway.set_subscribing(has_inputs);
     let door = process.gateway.lead(host.clone(), routes, requests);
     let (remote, mut standbys) = match &shared {
         Some(shared) => (
@@ -279,6 +281,7 @@ async fn serve(
     }
     // A script may publish on a plain subject as soon as it reads the next line.
     let _is_slow = tokio::time::timeout(SUBSCRIBING_MAX, subscribed.recv()).await;
+    process.gateway.set_subscribing(false);
     if let Err(error) = announce(global, host, control, links).await? {
         return Ok(ServeEnd::OutputClosed(error));
     }
