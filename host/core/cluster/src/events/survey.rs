@@ -172,7 +172,10 @@ impl StreamSurvey {
         let deliveries = delivered.map_or(0, |last| last.consumer_sequence);
         let new = deliveries.saturating_sub(noted.delivery);
         // Only the number of the events is known, so it tells which messages they are only if it covers all deliveries.
-        if new > 0 && events == new + noted.waiting && restore.record == noted.restored_at {
+        let covers_all = new > 0 && events == new + noted.waiting;
+        // A purge moves the consumer past unread messages too, and with a filter they look like those of other subjects.
+        let may_hide_loss = !self.is_exact() && self.info.state.first_sequence > noted.end;
+        if covers_all && !may_hide_loss && restore.record == noted.restored_at {
             if self.is_exact() {
                 noted.lost += (last + 1).saturating_sub(noted.end + new);
             }
